@@ -24,11 +24,20 @@ pub fn pass(root: &Path, verb: &str, args: &[OsString]) -> i32 {
 fn needs_only_cluster(args: &[OsString]) -> bool {
     let words: Vec<_> =
         args.iter().filter_map(|arg| arg.to_str()).flat_map(|arg| arg.splitn(2, '=')).collect();
-    let needs_all = |word: &&str| {
-        matches!(*word, "-h" | "--help" | "help" | "bench" | "merge")
-            || matches!(*word, "--nodes-file" | "--public-addresses-file" | "--tunables-file")
-    };
-    words.windows(2).any(|pair| pair == ["--protocol", "cluster"]) && !words.iter().any(needs_all)
+    let has_any = |options: &[&str]| words.iter().any(|word| options.contains(word));
+    if has_any(&["-h", "--help", "help", "bench", "merge"])
+        || has_any(&["--nodes-file", "--public-addresses-file", "--tunables-file"])
+    {
+        return false;
+    }
+    if has_any(&["--protocol"]) {
+        return words.windows(2).any(|pair| pair == ["--protocol", "cluster"]);
+    }
+
+    // Only the whole simulator can name the protocol that an option belongs to.
+    let may_mean_another = has_any(&["--set", "--tuned", "--plant", "--faults", "--hide", "--checks"]);
+    let is_campaign_of_all = has_any(&["--seeds"]) && !has_any(&["--bursts", "--pairs"]);
+    !may_mean_another && !is_campaign_of_all
 }
 
 /// The same for `scenario`; `scenario run --on …` goes to the player of scenarios on real daemons.

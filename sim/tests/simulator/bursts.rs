@@ -1,15 +1,8 @@
 //! `sim --bursts` and `sim --pairs` on the command line.
 
 use std::fs;
-use std::process::Command;
 
-use super::{output, take, temporary};
-
-/// The exit status, and all output.
-fn run(line: &str) -> (i32, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_standin-sim")).args(line.split(' ')).output().unwrap();
-    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
-}
+use super::{output, run, take, temporary};
 
 #[test]
 fn a_campaign_counts_its_exceptions() {

@@ -3,6 +3,7 @@
 mod bursts;
 mod checks;
 mod deep;
+mod default_protocol;
 mod empty_passes;
 mod experiments;
 mod guide_example;
@@ -38,6 +39,12 @@ fn output(line: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// The exit status, and all output.
+fn run(line: &str) -> (i32, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_standin-sim")).args(line.split(' ')).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
 /// The content of a temporary file, which is removed.
 fn take(file: &str) -> String {
     let text = fs::read_to_string(file).unwrap();
@@ -63,7 +70,7 @@ fn check_excerpts(page: &str, report: &str) {
 
 #[test]
 fn the_readme_shows_what_its_first_command_prints() {
-    let report = output("sim --protocol cluster --seed 42");
+    let report = output("sim --seed 42");
     assert!(report.contains("\nPASSED  no split brain"), "the first example needs another seed:\n{report}");
     assert!(report.lines().count() <= 32, "it no longer fits a screen:\n{report}");
     check_excerpts("README.md", &report);
@@ -72,7 +79,7 @@ fn the_readme_shows_what_its_first_command_prints() {
 
 #[test]
 fn ctdb_admits_split_brain_in_its_verdict_and_explains_its_exits() {
-    let report = output("sim --seed 42");
+    let report = output("sim --protocol ctdb --seed 42");
     assert!(report.contains("\nPASSED WITH SPLIT BRAIN\n  This cluster follows CTDB's rules"), "{report}");
     assert!(report.contains("with status 78, after: "), "{report}");
     check_excerpts("docs/simulator/guide.md", &report);

@@ -73,7 +73,10 @@ fn json_fields_of_campaigns_stay() {
         &[],
         &[
             ("campaign", &failing),
-            ("campaign", "sim --seed 1 --nodes 3 --hours 0.1 --faults partition --json one.json"),
+            (
+                "campaign",
+                "sim --protocol ctdb --seed 1 --nodes 3 --hours 0.1 --faults partition --json one.json",
+            ),
             (
                 "campaign",
                 "sim --seed 1 --nodes 3 --hours 0.01 --faults 1 --protocol gossip --json gossip.json",
@@ -89,7 +92,7 @@ fn json_fields_of_campaigns_stay() {
                 "sim --bursts --from 20 --seeds 500 --plant unreachable-address-is-kept --json planted.json",
             ),
             ("bursts", "sim --bursts --from 29 --seeds 12 --shard 1/1 --json bursts.json"),
-            ("trace", "sim --seed 1 --nodes 2 --hours 0.01 --trace-json trace.json"),
+            ("trace", "sim --protocol ctdb --seed 1 --nodes 2 --hours 0.01 --trace-json trace.json"),
         ],
     );
 }

@@ -11,6 +11,7 @@ use super::campaign_file::{CampaignFile, ClusterSize, ProtocolResult, RunKind, R
 use super::checkpoint::{Output, share};
 use super::options::Sim;
 use super::output_file::AtomicFile;
+use super::protocol_options::warn_if_not_tunable;
 use super::report::{
     FIGURES, Paint, facts, grouped, indented, long, paragraph, percentiles, rate, section, tally, worst,
     wrapped,
@@ -53,6 +54,7 @@ impl Participant {
         let overrides = args.overrides::<K>()?;
         let size = cluster_size::<K>;
         size(args.from, &overrides)?;
+        warn_if_not_tunable::<K>(args);
         let run: RunSeed = if args.check_determinism { examine_twice::<K> } else { examine::<K> };
         let repeat = (!args.check_determinism).then_some(doubts::difference::<K> as Repeat);
         Ok(Self {

@@ -271,6 +271,23 @@ impl ProtocolResult {
             check_order,
         }
     }
+
+    /// Adds `--protocol` to the failures' commands that lack it. Files up to 0.8.0 leave it out for CTDB, which was the default.
+    pub(super) fn name_protocol_in_commands(&mut self) {
+        for entry in &mut self.failures {
+            let unnamed = format!(" sim --seed {}", entry.failure.seed);
+            let named = format!("{unnamed} --protocol {}", self.protocol);
+            if entry.again.contains(&named) {
+                continue;
+            }
+
+            // A comment in the scenario has the command too.
+            let scenario = entry.shrunk.as_mut().map(|shrunk| &mut shrunk.scenario);
+            for text in [&mut entry.again, &mut entry.cut_down].into_iter().chain(scenario) {
+                *text = text.replacen(&unnamed, &named, 1);
+            }
+        }
+    }
 }
 
 /// What was fixed of every seed, whether an option said so or a file that it named.

@@ -46,6 +46,12 @@ pub(super) fn of<K: Kit>() -> Result<Vec<Check>, Refusal> {
     Ok(checks)
 }
 
+/// Whether a protocol has a check or an invariant of this name.
+pub(super) fn exists<K: Kit>(name: &str) -> bool {
+    K::PROMISES.iter().chain(OF_EVERY_RUN).any(|(promise, ..)| *promise == name)
+        || of::<K>().is_ok_and(|checks| checks.iter().any(|check| check.name == name))
+}
+
 /// The checks of these names, their own or those of their promises, or with `list` all, protocol by protocol.
 pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusal> {
     let mut all = Vec::new();

@@ -49,10 +49,18 @@ pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     let paint = Paint::stdout();
     if common_series(&texts)? != RunKind::Seeds {
         let whole = merge_files::<BurstResult>(args, &texts)?;
+        save_and_announce(args, &whole)?;
         print(&burst_results::report(paint, &whole, whole.campaign.seeds, &[], args.verbose));
         return Ok(whole.exit_status());
     }
-    let whole = merge_files(args, &texts)?;
+    let mut whole = merge_files::<ProtocolResult>(args, &texts)?;
+    for result in &mut whole.protocols {
+        if !program.is_implied_in_commands(&result.protocol) {
+            result.name_protocol_in_commands();
+        }
+    }
+    save_and_announce(args, &whole)?;
+
     let report = Report { program, paint, file: &whole, verbose: args.verbose };
     for protocol in &whole.protocols {
         print(&report.protocol(protocol, &[]));
@@ -77,19 +85,28 @@ fn common_series(texts: &[(String, Vec<u8>)]) -> Result<RunKind, Refusal> {
     Ok(first.map(|(_, series)| series).unwrap_or_default())
 }
 
-/// Merges the named files, writes the result if asked to, and prints the report's first line.
+/// Merges the named files.
 fn merge_files<R: Results>(args: &Merge, texts: &[(String, Vec<u8>)]) -> Result<CampaignFile<R>, Refusal> {
     let parts = texts.iter().map(|(name, text)| PartFile::read(name, text));
     let mut parts = parts.collect::<Result<Vec<_>, _>>()?;
     if args.any_build {
         parts.iter_mut().for_each(|part| part.file.program = None);
     }
-    let whole = merge(parts)?;
+    merge(parts)
+}
+
+/// Writes the result if asked to, and prints the report's first line.
+fn save_and_announce<R: Results>(args: &Merge, whole: &CampaignFile<R>) -> Result<(), Refusal> {
     if let Some(json) = &args.json {
-        checkpoint::replace(json, &whole)?;
+        checkpoint::replace(json, whole)?;
     }
-    print(&header(Paint::stdout(), &whole, whole.campaign, &format!("merged from {} parts", texts.len())));
-    Ok(whole)
+    print(&header(
+        Paint::stdout(),
+        whole,
+        whole.campaign,
+        &format!("merged from {} parts", args.files.len()),
+    ));
+    Ok(())
 }
 
 /// A part, and the name of its file.

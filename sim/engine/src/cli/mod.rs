@@ -1,7 +1,7 @@
 //! The command line of a simulator: [`main`] is all that a program for your own protocol needs.
 //!
 //! Reading order: [`program`] (what is typed, and for which protocols), `options` (what can be asked for),
-//! `sim` (whose work it is), `single_run` and `story` (a seed), [`campaign`] (many seeds), `bursts` (short runs),
+//! `sim` (whose work it is), `protocol_options` (which protocol has an option), `single_run` and `story` (a seed), [`campaign`] (many seeds), `bursts` (short runs),
 //! `merge` and `checkpoint` (the parts of both), `plant_bench` (how soon bugs are found), `scenario`, `shrink`. [`report`],
 //! [`option_values`], [`output_file`] and [`wall_clock`] serve them, and the commands that a program has
 //! besides.
@@ -29,6 +29,7 @@ mod options;
 pub mod output_file;
 mod plant_bench;
 pub mod program;
+mod protocol_options;
 pub mod report;
 mod scenario;
 mod shrink;

@@ -12,7 +12,7 @@ use super::option_values::{
 };
 use super::plant_bench::PlantBench;
 use super::trace_view::TraceView;
-use super::{BAD_FILE, EXIT_STATUS, Program, Refusal};
+use super::{BAD_FILE, EXIT_STATUS, Program, Protocol, Refusal};
 use crate::kit::{ConfigFile, Configured, Kit};
 use crate::plan::aim::Trigger;
 use crate::plan::{NODES_MAX, Overrides, general_names};
@@ -49,7 +49,7 @@ pub struct Sim {
     /// The protocol to simulate.
     #[arg(long, value_name = "NAME")]
     pub(crate) protocol: Option<String>,
-    /// Number of hosts, 1 to 250; by default the seed chooses 2 to 8.
+    /// Number of hosts, 1 to 250; by default the seed chooses up to 8.
     #[arg(long, value_name = "N", value_parser = small(1, NODES_MAX), help_heading = "Cluster")]
     pub(crate) nodes: Option<u32>,
     /// Take the nodes from this CTDB nodes file, with their addresses and deleted lines.
@@ -187,15 +187,18 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
     for option in ["bursts", "pairs", "all_distances"] {
         sim = sim.mut_arg(option, |arg| arg.hide(!has_bursts));
     }
-    let names = program.names();
-    let [first, others @ ..] = &names[..] else { return sim };
+    let Some(default) = program.default_protocol().map(|protocol| protocol.name) else { return sim };
     let all = program.all_protocols();
-    let one_of: String = names.iter().map(|name| format!("`{name}`, ")).collect();
+    let choice = |protocol: &Protocol| match protocol.description {
+        Some(description) => format!("`{}` for {description}, ", protocol.name),
+        None => format!("`{}`, ", protocol.name),
+    };
+    let one_of: String = program.protocols.iter().map(choice).collect();
     let help = format!(
         "The protocol to simulate: {one_of}or `{all}` for a campaign in which they take turns. By default a \
-         single seed uses `{first}`, and a campaign every protocol that accepts its other options"
+         single seed uses `{default}`, and a campaign every protocol that accepts its other options"
     );
-    sim.mut_arg("protocol", |arg| arg.help(help).hide(others.is_empty()))
+    sim.mut_arg("protocol", |arg| arg.help(help).hide(program.protocols.len() == 1))
 }
 
 const EXAMPLES: &str = "\
@@ -233,7 +236,7 @@ impl Sim {
     }
 
     /// The configuration files that are named, each with its kind and its option.
-    fn files(&self) -> impl Iterator<Item = (ConfigFile, &'static str, &PathBuf)> {
+    pub(super) fn files(&self) -> impl Iterator<Item = (ConfigFile, &'static str, &PathBuf)> {
         let files = [
             (ConfigFile::Nodes, "--nodes-file", &self.nodes_file),
             (ConfigFile::Tunables, "--tunables-file", &self.tunables_file),
@@ -244,8 +247,7 @@ impl Sim {
 
     /// What is fixed of every plan.
     pub(crate) fn overrides<K: Kit>(&self) -> Result<Overrides, Refusal> {
-        let plants: Vec<&str> =
-            K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect();
+        let plants = plants::<K>();
         if let Some(plant) = self.plant.as_deref().filter(|plant| !plants.contains(plant)) {
             return Err(Refusal::unknown("--plant", plant, "planted bug", &plants));
         }
@@ -323,7 +325,7 @@ impl Sim {
         let mut say = |option: &str, value: Option<String>| {
             words.extend(value.map(|value| format!("{option} {}", quoted(&value))));
         };
-        say("--protocol", self.protocol.clone().filter(|protocol| !program.is_default(protocol)));
+        say("--protocol", self.protocol.clone().filter(|protocol| !program.is_implied_in_commands(protocol)));
         say("--nodes", self.nodes.map(|nodes| nodes.to_string()));
         self.files().for_each(|(_, option, file)| say(option, Some(file.display().to_string())));
         self.settings.iter().for_each(|(name, value)| say("--set", Some(format!("{name}={value}"))));
@@ -340,13 +342,27 @@ impl Sim {
     }
 }
 
+/// The names of a protocol's planted bugs.
+pub(super) fn plants<K: Kit>() -> Vec<&'static str> {
+    K::PLANTS.iter().map(|(name, _)| name).chain(K::RARE_PLANTS).copied().collect()
+}
+
 /// Every family of faults a run of this protocol may meet.
 pub(crate) fn families<K: Kit>(args: &Sim) -> Vec<&'static str> {
-    let general = general_names().into_iter().filter(|name| !K::SPARED.contains(name));
+    let is_dense = args.dense || (K::ALWAYS_DENSE && !args.sparse);
+    if is_dense { all_families::<K>() } else { sparse_families::<K>().collect() }
+}
+
+/// The families of a protocol's dense seeds, which include those of its sparse ones.
+pub(super) fn all_families<K: Kit>() -> Vec<&'static str> {
     let dense = K::SEQUENCES.iter().copied().chain(Trigger::ALL.map(Trigger::family));
     let dense = dense.chain(K::RECOVERS_WITHIN.map(|_| crate::plan::minority::FAMILY));
-    let dense = dense.filter(|_| args.dense || K::ALWAYS_DENSE && !args.sparse);
-    general.chain(K::families().iter().map(|family| family.name)).chain(dense).collect()
+    sparse_families::<K>().chain(dense).collect()
+}
+
+fn sparse_families<K: Kit>() -> impl Iterator<Item = &'static str> {
+    let general = general_names().into_iter().filter(|name| !K::SPARED.contains(name));
+    general.chain(K::families().iter().map(|family| family.name))
 }
 
 /// A word as a shell takes it.

@@ -9,6 +9,7 @@ use standin_base::time::Duration;
 
 use super::option_values::{Span, seconds, whole, within};
 use super::output_file::AtomicFile;
+use super::protocol_options::{ProtocolOption, Selection};
 use super::report::Paint;
 use super::wall_clock::Stopwatch;
 use super::{Program, Refusal, print};
@@ -86,7 +87,8 @@ pub(super) fn run(program: Program<'_>, args: &PlantBench) -> Result<u8, Refusal
     let known: Vec<_> =
         protocols.iter().flat_map(|protocol| protocol.plants).map(|(name, _)| *name).collect();
     if let Some(name) = args.plant.iter().find(|name| !known.contains(&name.as_str())) {
-        return Err(Refusal::unknown("--plant", name, "planted bug", &known));
+        let refusal = Refusal::unknown("--plant", name, "planted bug", &known);
+        return Err(Selection::Named(&protocols).explain(program, &[ProtocolOption::Plant(name)], refusal));
     }
     if known.is_empty() {
         return Err(Refusal::usage("there is no planted bug to search for".to_owned()));

@@ -9,6 +9,7 @@ use clap::{ArgMatches, Command, Parser};
 use super::campaign::Participant;
 use super::checks::{self, Check};
 use super::plant_bench::{self, Search};
+use super::protocol_options::{self, ProtocolOption, Support};
 use super::scenario::{self, Closely};
 use super::{EXIT_STATUS, Refusal, Scenario, Sim, USAGE, bursts, options, sim};
 use crate::bursts::Bursts;
@@ -36,7 +37,7 @@ pub fn main(name: &str, protocols: &[Protocol]) -> ExitCode {
     })
 }
 
-/// The name that starts a program, and its protocols, the default first.
+/// The name that starts a program, and its protocols. The first is the default, unless one is [`Protocol::default_for_seeds`].
 #[derive(Clone, Copy, Debug)]
 pub struct Program<'p> {
     /// What is typed before its commands.
@@ -112,9 +113,21 @@ impl<'p> Program<'p> {
         self.protocols.iter().map(|protocol| protocol.name).collect()
     }
 
-    /// Whether a protocol is meant where none is named.
-    pub(super) fn is_default(self, protocol: &str) -> bool {
+    /// The protocol of a single seed without `--protocol`.
+    pub(super) fn default_protocol(self) -> Option<&'p Protocol> {
+        self.protocols.iter().find(|protocol| protocol.is_default_for_seeds).or(self.protocols.first())
+    }
+
+    /// Whether a printed scenario may leave out this protocol's name.
+    pub(super) fn is_implied_in_scenarios(self, protocol: &str) -> bool {
         self.protocols.first().is_some_and(|first| first.name == protocol && !first.always_named)
+    }
+
+    /// Whether a printed command may leave out this protocol's name. A program with two defaults names every protocol, so
+    /// that its commands mean the same in all releases.
+    pub(super) fn is_implied_in_commands(self, protocol: &str) -> bool {
+        self.is_implied_in_scenarios(protocol)
+            && !self.protocols.iter().any(|other| other.is_default_for_seeds)
     }
 
     /// As `--protocol` takes it: a campaign of all of them.
@@ -141,9 +154,12 @@ impl<'p> Program<'p> {
 #[derive(Clone, Copy, Debug)]
 pub struct Protocol {
     pub(super) name: &'static str,
+    pub(super) description: Option<&'static str>,
+    pub(super) is_default_for_seeds: bool,
     always_named: bool,
     played: command::Protocol,
     reads: fn(ConfigFile) -> bool,
+    pub(super) support: fn(ProtocolOption<'_>) -> Support,
     /// `scenario run` of one file, looked at closely.
     pub(super) closely: fn(Program<'_>, &Path, &str, &Closely) -> Result<u8, Refusal>,
     pub(super) alone: fn(Program<'_>, &Sim) -> Result<u8, Refusal>,
@@ -166,9 +182,12 @@ impl Protocol {
     pub const fn of<K: Kit>() -> Self {
         Self {
             name: K::NAME,
+            description: None,
+            is_default_for_seeds: false,
             always_named: false,
             played: command::Protocol::of::<K>(),
             reads: |file| K::read_config(file, b"").is_some(),
+            support: protocol_options::support::<K>,
             closely: scenario::closely::<K>,
             alone: sim::alone::<K>,
             checks: checks::of::<K>,
@@ -196,6 +215,25 @@ impl Protocol {
     #[doc(hidden, alias = "internal")]
     pub const fn always_named(self) -> Self {
         Self { always_named: true, ..self }
+    }
+
+    /// Makes this the protocol of a single seed without `--protocol`. Scenarios without a header remain the first protocol's,
+    /// and campaigns keep their order.
+    #[must_use]
+    #[doc(hidden, alias = "internal")]
+    pub const fn default_for_seeds(self) -> Self {
+        Self { is_default_for_seeds: true, ..self }
+    }
+
+    /// Sets the words that follow "simulate" in the help and in errors, such as `Redis Cluster`.
+    #[must_use]
+    #[doc(hidden, alias = "internal")]
+    pub const fn described_as(self, description: &'static str) -> Self {
+        Self { description: Some(description), ..self }
+    }
+
+    pub(super) fn description(&self) -> String {
+        self.description.map_or_else(|| format!("the protocol `{}`", self.name), str::to_owned)
     }
 }
 

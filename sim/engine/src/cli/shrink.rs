@@ -38,7 +38,7 @@ pub(super) fn seed<K: Kit>(program: Program<'_>, args: &Sim, plan: Plan<K::Actio
         );
         return Ok(0);
     };
-    let heading = heading(&shrunk, steps, &args.again(program, seed));
+    let heading = heading(&shrunk, steps, &args.again_with(program, K::NAME, seed));
     print(&(heading + &causes + &as_scenario::<K>(program, &shrunk.plan)));
     Ok(shrunk.verdict.exit_status())
 }

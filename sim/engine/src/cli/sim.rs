@@ -1,9 +1,11 @@
 //! `sim`: decides whether one seed or a campaign is run, and of which protocols.
 
 use std::io::{self, IsTerminal as _};
+use std::slice;
 
 use super::campaign::Participant;
 use super::options::{Sim, Verb, families};
+use super::protocol_options::{ProtocolOption, Selection, knows_all, warn_if_not_tunable};
 use super::{
     Program, Protocol, Refusal, campaign, checks, merge, plant_bench, print, single_run, wall_clock,
 };
@@ -24,7 +26,10 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
             None => &[program.protocol(asked.unwrap_or_default())?][..],
         };
         print(&match &args.checks {
-            Some(names) => checks::told(protocols, names)?,
+            Some(names) => checks::told(protocols, names).map_err(|refusal| {
+                let options: Vec<_> = names.split(',').map(ProtocolOption::Check).collect();
+                Selection::Named(protocols).explain(program, &options, refusal)
+            })?,
             None => plants(protocols, args),
         });
         return Ok(0);
@@ -32,12 +37,15 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     if args.bursts || args.pairs {
         return short_runs(program, args);
     }
-    let Some(first) = program.protocols.first() else {
+    let Some(default) = program.default_protocol() else {
         return Err(Refusal::usage("there is no protocol to simulate".to_owned()));
     };
     match (args.seeds.zip(several), asked) {
-        (Some((seeds, protocols)), _) if !args.lists_families() => {
-            campaign::run(program, args, seeds, &participants(protocols, args)?)
+        (Some((seeds, _)), None) if !args.lists_families() => {
+            campaign::run(program, args, seeds, &fitting_participants(program, default, args)?)
+        }
+        (Some((seeds, protocols)), Some(_)) if !args.lists_families() => {
+            campaign::run(program, args, seeds, &named_participants(program, protocols, args)?)
         }
         (_, Some(all)) if several.is_some() && args.lists_families() => {
             Err(Refusal::usage(format!("--faults list: name one protocol, not `{all}`")))
@@ -45,9 +53,25 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         (_, Some(all)) if several.is_some() => {
             Err(Refusal::usage(format!("--protocol: `{all}` requires --seeds")))
         }
-        (_, Some(asked)) => (program.protocol(asked)?.alone)(program, args),
-        (_, None) => (first.alone)(program, args),
+        (_, Some(asked)) => run_named(program, &program.protocol(asked)?, args),
+        (_, None) => run_default(program, default, args),
     }
+}
+
+fn run_named(program: Program<'_>, protocol: &Protocol, args: &Sim) -> Result<u8, Refusal> {
+    let selection = Selection::Named(slice::from_ref(protocol));
+    (protocol.alone)(program, args)
+        .map_err(|refusal| selection.explain(program, &ProtocolOption::all_of(args), refusal))
+}
+
+fn run_default(program: Program<'_>, default: &Protocol, args: &Sim) -> Result<u8, Refusal> {
+    let selection = Selection::Default(default);
+    if args.tuned && default.is_default_for_seeds {
+        selection.require(program, ProtocolOption::Tuned)?;
+    }
+
+    (default.alone)(program, args)
+        .map_err(|refusal| selection.explain(program, &ProtocolOption::all_of(args), refusal))
 }
 
 /// `--bursts` and `--pairs`, by default with the first protocol that has them.
@@ -98,14 +122,43 @@ fn describe_family<K: Kit>(name: &str) -> String {
     lines.find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).unwrap_or_default().into()
 }
 
-/// The protocols that can do what is asked. An error if none can, or if all were asked for by name and
-/// one cannot.
-fn participants(protocols: &[Protocol], args: &Sim) -> Result<Vec<Participant>, Refusal> {
-    let all: Vec<_> = protocols.iter().map(|protocol| (protocol.participant)(args)).collect();
-    if args.protocol.is_some() || all.iter().all(Result::is_err) {
-        return all.into_iter().collect();
+/// The participants of a campaign with `--protocol`: each must accept the options.
+fn named_participants(
+    program: Program<'_>,
+    protocols: &[Protocol],
+    args: &Sim,
+) -> Result<Vec<Participant>, Refusal> {
+    let options = ProtocolOption::all_of(args);
+    let mut participants = Vec::new();
+    for protocol in protocols {
+        let selection = Selection::Named(slice::from_ref(protocol));
+        let participant = (protocol.participant)(args);
+        participants.push(participant.map_err(|refusal| selection.explain(program, &options, refusal))?);
     }
-    Ok(all.into_iter().flatten().collect())
+    Ok(participants)
+}
+
+/// The participants of a campaign without `--protocol`: those that accept the options.
+fn fitting_participants(
+    program: Program<'_>,
+    default: &Protocol,
+    args: &Sim,
+) -> Result<Vec<Participant>, Refusal> {
+    let fitting: Vec<_> =
+        program.protocols.iter().filter_map(|protocol| (protocol.participant)(args).ok()).collect();
+    if !fitting.is_empty() {
+        return Ok(fitting);
+    }
+
+    // All refuse. The most useful error is that of a protocol which has all the options.
+    let options = ProtocolOption::all_of(args);
+    let meant = [default].into_iter().chain(program.protocols).find(|protocol| knows_all(protocol, &options));
+    let participant = match meant {
+        Some(protocol) => (protocol.participant)(args),
+        None => (default.participant)(args)
+            .map_err(|refusal| Selection::Default(default).explain(program, &options, refusal)),
+    };
+    Ok(vec![participant?])
 }
 
 /// Does what `sim` was asked for, with one protocol.
@@ -122,6 +175,9 @@ pub(super) fn alone<K: Kit>(program: Program<'_>, args: &Sim) -> Result<u8, Refu
     let overrides = args.overrides::<K>()?;
     match args.seeds {
         Some(seeds) => campaign::run(program, args, seeds, &[Participant::of::<K>(args)?]),
-        None => single_run::run::<K>(program, args, args.seed.unwrap_or_else(wall_clock::seed), &overrides),
+        None => {
+            warn_if_not_tunable::<K>(args);
+            single_run::run::<K>(program, args, args.seed.unwrap_or_else(wall_clock::seed), &overrides)
+        }
     }
 }

@@ -93,8 +93,11 @@ pub(super) fn run<K: Kit>(
 }
 
 pub(super) fn as_scenario<K: Kit>(program: Program<'_>, plan: &Plan<K::Action>) -> String {
-    let protocol =
-        if program.is_default(K::NAME) { String::new() } else { format!("protocol {}\n", K::NAME) };
+    let protocol = if program.is_implied_in_scenarios(K::NAME) {
+        String::new()
+    } else {
+        format!("protocol {}\n", K::NAME)
+    };
     format!("{protocol}{plan}")
 }
 

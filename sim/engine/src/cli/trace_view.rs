@@ -74,12 +74,8 @@ impl TraceView {
         for host in &self.only {
             exists(*host, nodes).map_err(|why| Refusal::usage(format!("--only: {why}")))?;
         }
-        let notices = <<K::Machine as Machine>::Notice as Noticed>::KINDS;
-        let others = ["input", "effect", "lost", "disk-lost", "exited", crate::world::tracing_events::KIND];
-        let known: Vec<&str> =
-            notices.iter().chain(parse_fault::VERBS).chain(K::VERBS).copied().chain(others).collect();
-        match self.hide.iter().find(|kind| !K::NAMES_KINDS && !known.contains(&kind.as_str())) {
-            Some(kind) => Err(Refusal::unknown("--hide", kind, "kind of lines", &known)),
+        match self.hide.iter().find(|kind| !has_line_kind::<K>(kind)) {
+            Some(kind) => Err(Refusal::unknown("--hide", kind, "kind of lines", &line_kinds::<K>())),
             None => Ok(()),
         }
     }
@@ -134,6 +130,17 @@ impl TraceView {
         }
         Ok(0)
     }
+}
+
+/// Whether a line in a protocol's trace can be of this kind.
+pub(super) fn has_line_kind<K: Kit>(kind: &str) -> bool {
+    K::NAMES_KINDS || line_kinds::<K>().contains(&kind)
+}
+
+fn line_kinds<K: Kit>() -> Vec<&'static str> {
+    let notices = <<K::Machine as Machine>::Notice as Noticed>::KINDS;
+    let others = ["input", "effect", "lost", "disk-lost", "exited", crate::world::tracing_events::KIND];
+    notices.iter().chain(parse_fault::VERBS).chain(K::VERBS).copied().chain(others).collect()
 }
 
 /// `n1@1018.5s`

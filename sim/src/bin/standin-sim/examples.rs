@@ -6,20 +6,20 @@ use standin_sim_engine::cli::EXIT_STATUS;
 
 /// The command whose help shows an example, the example's purpose, and its arguments after that command.
 const EXAMPLES: &[(&str, &str, &str)] = &[
-    ("", "Run a cluster under the faults of one seed", "sim --protocol cluster --seed 42"),
+    ("", "Run a cluster under the faults of one seed", "sim --seed 42"),
     (
         "",
         "Run a scenario, and write its timeline for a browser",
         "scenario run outage.scn --html outage.html",
     ),
-    ("sim", "Run a cluster under the faults of one seed", "--protocol cluster --seed 42"),
-    ("sim", "Print its trace", "--protocol cluster --seed 42 --trace"),
-    ("sim", "Write its timeline for a browser", "--protocol cluster --seed 42 --html run.html"),
-    ("sim", "Reduce a failing seed to a short scenario", "--protocol cluster --seed 42 --shrink"),
+    ("sim", "Run a cluster under the faults of one seed", "--seed 42"),
+    ("sim", "Print its trace", "--seed 42 --trace"),
+    ("sim", "Write its timeline for a browser", "--seed 42 --html run.html"),
+    ("sim", "Reduce a failing seed to a short scenario", "--seed 42 --shrink"),
     (
         "sim",
         "Choose the size, duration and faults of a CTDB run",
-        "--nodes 5 --hours 24 --faults power,partition",
+        "--protocol ctdb --nodes 5 --hours 24 --faults power,partition",
     ),
     ("sim", "Run a campaign of short runs with many faults", "--seeds 1_000 --dense --json campaign.json"),
     ("sim", "Run one of eight shards, for `sim merge`", "--seeds 1_000 --shard 3/8 --json part3.json"),

@@ -34,9 +34,14 @@ enum Cli {
     Replay(standin_sim::Replay),
 }
 
-/// The built-in protocols, the default first.
+/// The built-in protocols. Their order is fixed: a scenario without a header is the first one's, `--protocol both` means the
+/// first two, and they take turns in a campaign.
 fn protocols() -> [Protocol; 3] {
-    [standin_sim_ctdb::protocol(), standin_sim_gossip::protocol(), standin_sim_cluster::protocol()]
+    [
+        standin_sim_ctdb::protocol().described_as("CTDB mode"),
+        standin_sim_gossip::protocol().described_as("Redis Cluster"),
+        standin_sim_cluster::protocol().described_as("a standin.toml cluster").default_for_seeds(),
+    ]
 }
 
 fn main() -> ExitCode {
@@ -122,7 +127,7 @@ mod tests {
     fn every_command_has_valid_examples() {
         help_examples::check(Cli::command());
         let help = parse("sim --help").unwrap_err().to_string();
-        assert!(help.contains("\n  cargo xtask sim --protocol cluster"), "{help}");
+        assert!(help.contains("\n  cargo xtask sim --seed 42\n"), "{help}");
     }
 
     #[test]
