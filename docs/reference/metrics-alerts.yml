@@ -343,3 +343,11 @@ groups:
         annotations:
           summary: "One more loss would stop the Redis Cluster of {{ $labels.instance }}: {{ $labels.kind }}"
           description: "No replica could be elected. `INFO cluster` on the witness names the host and the remedy."
+      - alert: StandinWitnessWeakensCluster
+        expr: standin_witness_problem{kind=~"full-coverage|replica-migration|stray-replica|settings-unknown"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The Redis witness {{ $labels.instance }} may make its cluster less available: {{ $labels.kind }}"
+          description: "`INFO cluster` on the witness names the Redis node and the setting to change."

@@ -13,7 +13,7 @@ use standin_sim_gossip::GossipKit;
 /// The hash of a campaign over the first six seeds, and of the other protocol's first three. They change
 /// when the known traces do.
 const CAMPAIGN: u64 = 0x2af2_a844_44bd_9aa0;
-const CAMPAIGN_GOSSIP: u64 = 0xcec7_b7b2_7210_42c6;
+const CAMPAIGN_GOSSIP: u64 = 0x48cf_72c9_a47d_9231;
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
     run_seed::<K>(seed, &Overrides::default(), false).expect("a seed draws settings that can be").hash

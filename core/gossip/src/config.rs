@@ -155,6 +155,12 @@ pub struct Config {
     pub allow_replica_migration: bool,
     /// `cluster-require-full-coverage`.
     pub require_full_coverage: bool,
+    /// Whether the masters' value replaces `require_full_coverage`, once it is known. Ours.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub adopts_coverage: bool,
+    /// Whether the operator accepts that the cluster stops while this witness is down. Ours.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub accepts_full_coverage: bool,
     /// `cluster-allow-reads-when-down`.
     pub allow_reads_when_down: bool,
     /// `cluster-replica-no-failover`.
@@ -182,6 +188,10 @@ pub struct Config {
     /// shown nor written to a trace.
     #[cfg_attr(feature = "serde", serde(skip))]
     pub password: Option<Password>,
+    /// Where clients are served without a password (`protected-mode`): only on loopback if true, anywhere if false.
+    /// Unlike in Redis it can be unset, which adds the cluster's network to loopback.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub protected_mode: Option<bool>,
     /// Whether there is a file that CONFIG REWRITE brings up to date. Ours.
     pub has_file: bool,
     /// Planted bugs; none in a daemon.
@@ -209,6 +219,8 @@ impl Config {
             migration_barrier: 1,
             allow_replica_migration: true,
             require_full_coverage: true,
+            adopts_coverage: false,
+            accepts_full_coverage: false,
             allow_reads_when_down: false,
             no_failover: false,
             preferred_endpoint: Preferred::default(),
@@ -219,6 +231,7 @@ impl Config {
             persistence: Persistence::None,
             sparing_from: SPARING_FROM,
             password: None,
+            protected_mode: None,
             has_file: false,
             plants: Plants::default(),
         }

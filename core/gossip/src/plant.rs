@@ -50,4 +50,8 @@ plants! {
     WitnessWaitsForDisk "witness-waits-for-disk",
     /// A witness does not notice that the masters have another node timeout.
     TimeoutNotCompared "timeout-not-compared",
+    /// A witness without a password serves clients on every network.
+    AnyNetworkServed "any-network-served",
+    /// A witness takes a slot whatever the masters answer.
+    HarmfulSlotTaken "harmful-slot-taken",
 }

@@ -208,7 +208,8 @@ mod tests {
             ("cluster-node-timeout", "15000"),
             ("cluster-replica-validity-factor", "10"),
             ("repl-ping-replica-period", "10"),
-            ("cluster-require-full-coverage", "yes"),
+            ("cluster-require-full-coverage", ""),
+            ("protected-mode", ""),
             ("cluster-preferred-endpoint-type", ""),
             ("cluster-announce-hostname", ""),
         ];
@@ -226,7 +227,8 @@ mod tests {
     #[test]
     fn config_rewrite_changes_values_in_place_only() {
         let text = "# mine\nport = 7000 # its\r\n\"node-timeout\" = \"15000ms\"# as told\n\nrequire-full-coverage=true";
-        assert_eq!(written(text, &[]).unwrap(), text, "what means the same stays as it is spelt");
+        let same = [("cluster-require-full-coverage", "yes")];
+        assert_eq!(written(text, &same).unwrap(), text, "what means the same stays as it is spelt");
         assert_eq!(
             written(
                 text,
@@ -263,6 +265,8 @@ mod tests {
         assert_eq!(written(&text, &[]).unwrap(), text);
         let changed = written(&text, &[("cluster-node-timeout", "30000")]).unwrap();
         assert_eq!(changed, format!("{text}node-timeout = \"30s\"\n"));
+        let changed = written(&text, &[("protected-mode", "no")]).unwrap();
+        assert_eq!(changed, format!("{text}protected-mode = false\n"));
     }
 
     #[test]

@@ -87,9 +87,8 @@ pub(super) const CHOICES: &[Spec] = &[
         .takes("an IP address of this host, \"0.0.0.0\" for all of them")
         .default("\"0.0.0.0\"")
         .says(&[
-            "The address to listen on. The cluster bus has no password, and the client port has none",
-            "without requirepass: anyone who can reach these ports can control this node. Admit only",
-            "the cluster and its operators, with a firewall or with TLS (below).",
+            "The address to listen on. The cluster bus has no password: anyone who can reach it can control",
+            "the cluster. Admit only the other nodes, with a firewall or with TLS (below).",
         ])
         .read(|value, parsed| address(value, true).map(|ip| parsed.config.listen = ip)),
     Spec::new("port")
@@ -170,6 +169,15 @@ pub(super) const CHOICES: &[Spec] = &[
             "replicates no master.",
         ])
         .read(password),
+    Spec::new("protected-mode")
+        .redis("protected-mode")
+        .takes(YES_NO)
+        .unset("loopback and the address at which other nodes reach the bus; any before it has joined", "true")
+        .says(&[
+            "Where clients are served without requirepass. true: only on loopback. false: at every address.",
+            "Whoever is served can read all published messages and reconfigure this node.",
+        ])
+        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.protected_mode = Some(yes))),
     Spec::new("data-nodes")
         .takes("a list of IP addresses, addresses with a client port, or networks")
         .unset(
@@ -178,7 +186,8 @@ pub(super) const CHOICES: &[Spec] = &[
         )
         .says(&[
             "The Redis nodes that may be sent passwords, replicas included. This node asks them whether",
-            "their users may log in here and with which permissions, and for their node timeout.",
+            "their users may log in here and with which permissions, for their settings, and whether a slot",
+            "has keys.",
         ])
         .read(|value, parsed| {
             let range = |item: &Value<'_>| {
@@ -197,7 +206,8 @@ pub(super) const CHOICES: &[Spec] = &[
         .default("\"default\"")
         .says(&[
             "The user that this node logs in as at those nodes, with requirepass as its password. It needs",
-            "the permissions +acl|dryrun +config|get +cluster|slots.",
+            "the permissions +acl|dryrun +config|get +cluster|slots +cluster|countkeysinslot, and",
+            "+cluster|slot-stats if they have several databases.",
         ])
         .read(|value, parsed| {
             let name = value.text()?;
@@ -306,9 +316,18 @@ pub(super) const CHOICES: &[Spec] = &[
     Spec::new("require-full-coverage")
         .redis("cluster-require-full-coverage")
         .takes(YES_NO)
-        .default("true")
-        .says(&["Whether the cluster counts as down while a slot is not served. As on the other nodes."])
-        .read(|value, parsed| value.yes_no().map(|yes| parsed.config.require_full_coverage = yes)),
+        .unset("as on the masters, but a witness refuses its slot if they require it", "false")
+        .says(&[
+            "Whether the cluster counts as down while a slot is not served. With true, you accept that masters",
+            "which require full coverage stop serving all keys whenever this witness is down.",
+        ])
+        .read(|value, parsed| {
+            let is_required = value.yes_no()?;
+            parsed.config.adopts_coverage = false;
+            parsed.config.require_full_coverage = is_required;
+            parsed.config.accepts_full_coverage = is_required;
+            Ok(())
+        }),
     Spec::new("allow-reads-when-down")
         .redis("cluster-allow-reads-when-down")
         .takes(YES_NO)

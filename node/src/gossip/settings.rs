@@ -93,6 +93,7 @@ fn parse_with(text: &str, folder: &Path, dir: PathBuf) -> Result<(Settings, Data
     let config = Config {
         adopts_version: true,
         adopts_endpoint: true,
+        adopts_coverage: true,
         ..Config::new(IpAddr::from([0, 0, 0, 0]), PORT)
     };
     let data_nodes = DataNodes { adopts_timeout: true, ..DataNodes::default() };

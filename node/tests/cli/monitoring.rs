@@ -57,6 +57,7 @@ const ALERTS: &[(&str, Series)] = &[
     ("StandinLogLinesDropped", ("standin_log_lines_dropped_total", "", "0+1xN")),
     ("StandinWitnessCannotVote", ("standin_witness_vote_counts", "", "0xN")),
     ("StandinRedisFailoverAtRisk", ("standin_witness_problem", "kind='no-replica'", "1xN")),
+    ("StandinWitnessWeakensCluster", ("standin_witness_problem", "kind='full-coverage'", "1xN")),
 ];
 
 /// The series of two hosts: the `changes`, and those of `rest` that they do not replace.

@@ -20,6 +20,9 @@ pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longer than anything takes on a busy machine.
 pub(crate) const LONG: Duration = Duration::from_secs(60);
 
+/// The line with which a witness takes a slot from servers that have their defaults.
+pub(crate) const FULL_COVERAGE: &str = "require-full-coverage = true";
+
 /// Whether there is something to test with. Where `CI` is set, what is missing is a failure.
 pub(crate) fn able() -> bool {
     test_has(usable().and_then(|()| {

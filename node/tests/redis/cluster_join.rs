@@ -5,14 +5,14 @@ use std::fs;
 
 use standin_testbed::test_network::ip;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, FULL_COVERAGE};
 
 #[test]
 fn a_witness_joins_by_the_tool_gets_a_slot_and_stays_itself_over_restarts() {
     let Some(mut cluster) = Cluster::new("joins") else { return };
     let mut all = cluster.redises(6);
     cluster.create(&all, 1);
-    let witness = cluster.add_standin(&mut all, "");
+    let witness = cluster.add_standin(&mut all, FULL_COVERAGE);
     let giver = (0..6).find(|&at| cluster.seen(0, at).is_some_and(|line| line.count() > 0));
     let giver = giver.expect("a master has slots");
     cluster.reshard(giver, witness, 1);
@@ -100,6 +100,6 @@ fn announced_address_reaches_real_nodes() {
             text.lines().any(|line| line.contains(known) && line.ends_with(" connected"))
         })
     });
-    let own = cluster.ask(witness, "CLUSTER NODES").unwrap_or_default();
+    let own = super::client::ask("10.0.0.40:6379", "CLUSTER NODES").unwrap_or_default();
     assert!(own.contains("10.0.0.40:6379@7777,witness.example myself,master - "), "{own}");
 }

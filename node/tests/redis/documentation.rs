@@ -62,9 +62,8 @@ impl Drop for Background {
     }
 }
 
-#[test]
-fn the_manual_is_followed_to_the_letter() {
-    let Some(mut cluster) = Cluster::new("manual") else { return };
+/// A story of `server_versions`.
+pub(crate) fn follows_the_guide(mut cluster: Cluster) {
     let by_default = |conf: String| conf.replace("cluster-node-timeout", "# cluster-node-timeout");
     let all = [(); 4].map(|()| cluster.redis_with(by_default));
     cluster.pair(&all);
@@ -98,6 +97,31 @@ fn the_manual_is_followed_to_the_letter() {
     }
     let daemon = daemon.expect("the manual starts a daemon");
     kill(daemon.0, None).expect("it runs to the end");
+
+    cluster.start(0);
+    for setting in ["cluster-require-full-coverage", "cluster-allow-replica-migration"] {
+        let reply = cluster.ask(0, &format!("CONFIG GET {setting}"));
+        assert_eq!(reply, Some(format!("{setting}\nno")), "it outlasts a restart");
+    }
+}
+
+#[test]
+fn the_guide_stops_when_the_witness_refuses_its_slot() {
+    let Some(mut cluster) = Cluster::new("refused-step") else { return };
+    let mut all = cluster.masters_and_replicas(2);
+    let witness = cluster.add_standin(&mut all, "");
+    let step =
+        steps(MANUAL).into_iter().find(|step| step.commands.contains("importing")).expect("it has one");
+
+    // Without `-e`, as in a reader's shell.
+    let script = step.commands.replace("10.0.0.9", cluster.ip(witness));
+    let output = Command::new("bash").args(["-c", &script]).output().expect("a shell");
+    assert!(!output.status.success(), "{output:?}");
+    assert!(format!("{output:?}").contains("cluster-require-full-coverage no"), "{output:?}");
+    for by in all {
+        assert_eq!(cluster.seen(by, witness).map(|line| line.count()), Some(0));
+    }
+    cluster.wait_checked(&[0]);
 }
 
 #[test]

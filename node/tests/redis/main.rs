@@ -20,5 +20,6 @@ mod startup_shutdown;
 mod tls;
 mod two_sites;
 mod witness_access;
+mod witness_slot;
 mod witness_status;
 mod witness_votes;

@@ -11,9 +11,11 @@ use standin_gossip::resp::Value;
 use standin_testbed::{Error, test_has};
 
 use super::client::{text, values};
-use super::cluster::{Cluster, NODE_TIMEOUT, able};
+use super::cluster::{Cluster, FULL_COVERAGE, NODE_TIMEOUT, able};
+use super::documentation::follows_the_guide;
 use super::tls::member_over_tls;
 use super::witness_access::acls_apply;
+use super::witness_slot::refuses_a_harmful_slot;
 use super::witness_status::regains_its_vote;
 
 /// What the manual calls each story, in its order, and what it says of servers without it.
@@ -23,6 +25,8 @@ const STORIES: &[(&str, &str, &str)] = &[
         "joins with `--cluster add-node`; passes published messages on; `reshard` moves slots to it and back",
         "",
     ),
+    ("follows_the_guide", "[the guide](witness.md) works as printed", "not tried"),
+    ("refuses_a_harmful_slot", "refuses a slot that would do harm, and reports the settings", "not tried"),
     ("its_vote_decides", "its vote decides who replaces a dead master", ""),
     (
         "all_start_again",
@@ -67,7 +71,7 @@ macro_rules! servers {
 
 servers! {
     redis_7_0 "redis-server" "Redis 7.0":
-        acls_apply regains_its_vote
+        acls_apply regains_its_vote follows_the_guide refuses_a_harmful_slot
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away names_are_known
         commands_are_known member_over_tls;
     redis_7_4 "redis-7.4" "Redis 7.4":
@@ -77,7 +81,7 @@ servers! {
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
         names_are_known commands_are_known client_addresses;
     valkey_9_1 "valkey-9.1" "Valkey 9.1":
-        acls_apply regains_its_vote
+        acls_apply regains_its_vote follows_the_guide refuses_a_harmful_slot
         joins_and_moves_slots its_vote_decides all_start_again all_find_each_other_again forgotten_nodes_stay_away
         names_are_known commands_are_known client_addresses databases atomic_migration;
 }
@@ -102,7 +106,7 @@ fn folder() -> PathBuf {
 
 /// Adds a witness by the tool, and gives it the first slot of the second master.
 fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
-    let witness = cluster.add_standin(all, "data-nodes = \"10.0.0.0/24\"");
+    let witness = cluster.add_standin(all, &format!("data-nodes = \"10.0.0.0/24\"\n{FULL_COVERAGE}"));
     cluster.reshard(1, witness, 1);
     cluster.wait_checked(&[0, witness]);
     witness
@@ -245,6 +249,11 @@ fn databases(mut cluster: Cluster) {
     assert_eq!(set.out, "OK\n", "{set:?}");
     assert_eq!(cluster.cli(&format!("-n 5 -h {} GET 3560", cluster.ip(0))).out, "value\n");
     assert_eq!(cluster.cli(&format!("-h {} GET 3560", cluster.ip(0))).out, "\n");
+
+    let second = cluster.add_standin(&mut all, FULL_COVERAGE);
+    let reply =
+        cluster.cli(&format!("-h {} CLUSTER SETSLOT 0 IMPORTING {}", cluster.ip(second), cluster.id(0)));
+    assert!(reply.out.contains("it has keys"), "{reply:?}");
 }
 
 /// Slots that Valkey 9 moves whole: the witness learns of it, and takes none.

@@ -1,9 +1,7 @@
 //! Slots with keys on their way to one of ours, by Redis' own tool: refused, and no key is lost.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, FULL_COVERAGE};
 
-const REFUSED: &str = "ERR Target instance replied with error: CLUSTERDOWN Hash slot not served: this \
-                       node is a standin witness and stores no keys";
 /// Keys in slots 0, 1 and 2.
 const KEYS: [&str; 3] = ["3560", "22179", "48756"];
 
@@ -11,7 +9,7 @@ const KEYS: [&str; 3] = ["3560", "22179", "48756"];
 fn with_keys(name: &str, firsts: [u32; 3]) -> Option<(Cluster, usize)> {
     let mut cluster = Cluster::new(name)?;
     let mut all = cluster.redises(2);
-    let witness = cluster.standin("");
+    let witness = cluster.standin(FULL_COVERAGE);
     all.push(witness);
     for (at, (first, end)) in firsts.iter().zip(firsts[1..].iter().chain([&16384])).enumerate() {
         cluster.tell(at, &format!("CLUSTER SET-CONFIG-EPOCH {}", at + 1));
@@ -36,7 +34,7 @@ fn all_is_well(cluster: &Cluster) {
 }
 
 #[test]
-fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
+fn a_slot_with_keys_is_refused_before_it_is_open() {
     let Some((cluster, witness)) = with_keys("refused", [0, 5461, 16383]) else { return };
     cluster.reshard(witness, 1, 1);
     cluster.wait("it has no slot", |it| it.checks(0));
@@ -45,19 +43,7 @@ fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
         "--cluster reshard {} --cluster-from {from} --cluster-to {to} --cluster-slots 2 --cluster-yes",
         cluster.address(1)
     ));
-    assert!(said.status != 0 && said.err.contains(REFUSED) | said.out.contains(REFUSED), "{said:?}");
-    let open = |at: usize| cluster.seen(at, at).is_some_and(|it| it.slots.last().unwrap().starts_with("[0-"));
-    assert!(open(0) && open(witness), "{}", cluster.told());
-    // A key that is there is served; another may be at the witness, which has a word for it.
-    assert_eq!(cluster.ask(0, "GET 3560").as_deref(), Some("value"));
-    let asked = cluster.ask(0, "SET {3560}new value").unwrap_or_default();
-    assert_eq!(asked, format!("-ASK 0 {}", cluster.address(witness)));
-    // A witness has no keys to move.
-    assert_eq!(cluster.ask(witness, "MIGRATE 10.0.0.1 6379 3560 0 100").as_deref(), Some("NOKEY"));
-    // The tool would go on where it stopped, and is refused again.
-    let said = cluster.cli(&format!("--cluster fix {}", cluster.address(0)));
-    assert!(said.status != 0 && (said.out.contains(REFUSED) || said.err.contains(REFUSED)), "{said:?}");
-    [0, 1, witness].into_iter().for_each(|at| cluster.tell(at, "CLUSTER SETSLOT 0 STABLE"));
+    assert!(said.status != 0 && format!("{said:?}").contains("it has keys"), "{said:?}");
     all_is_well(&cluster);
     // A slot that a mistaken tool gives away without its keys stays with the node that has them.
     let refused = cluster.ask(0, &format!("CLUSTER SETSLOT 0 NODE {to}")).unwrap_or_default();
@@ -65,6 +51,30 @@ fn a_slot_with_keys_is_refused_and_closed_without_losing_any() {
         refused.starts_with("-ERR Can't assign hashslot 0 to a different node while I still"),
         "{refused}"
     );
+    all_is_well(&cluster);
+}
+
+#[test]
+fn a_witness_that_cannot_count_the_keys_refuses_them_when_they_arrive() {
+    let Some((cluster, witness)) = with_keys("uncounted", [0, 5461, 16383]) else { return };
+    cluster.reshard(witness, 1, 1);
+    cluster.wait("it has no slot", |it| it.checks(0));
+    cluster.tell(0, "ACL SETUSER default -cluster|countkeysinslot");
+
+    let (from, to) = (cluster.id(0), cluster.id(witness));
+    let said = cluster.cli(&format!(
+        "--cluster reshard {} --cluster-from {from} --cluster-to {to} --cluster-slots 1 --cluster-yes",
+        cluster.address(1)
+    ));
+    assert!(said.status != 0 && format!("{said:?}").contains("stores no keys"), "{said:?}");
+    // A key that is there is served; another may be at the witness.
+    assert_eq!(cluster.ask(0, "GET 3560").as_deref(), Some("value"));
+    let asked = cluster.ask(0, "SET {3560}new value").unwrap_or_default();
+    assert_eq!(asked, format!("-ASK 0 {}", cluster.address(witness)));
+
+    for at in [0, witness] {
+        cluster.tell(at, "CLUSTER SETSLOT 0 STABLE");
+    }
     all_is_well(&cluster);
 }
 

@@ -1,6 +1,6 @@
 //! A cluster of ours alone, under Redis' own tool.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, FULL_COVERAGE};
 
 fn three(name: &str) -> Option<(Cluster, Vec<usize>)> {
     let mut cluster = Cluster::new(name)?;
@@ -35,7 +35,7 @@ fn the_tool_makes_a_cluster_of_us_and_asks_about_it() {
 #[test]
 fn nodes_are_added_and_deleted_by_the_tool() {
     let Some((mut cluster, mut all)) = three("added") else { return };
-    let [next, fresh] = [(); 2].map(|()| cluster.add_standin(&mut all, ""));
+    let [next, fresh] = [(); 2].map(|()| cluster.add_standin(&mut all, FULL_COVERAGE));
     cluster.reshard(0, fresh, 1);
     cluster.wait_checked(&all);
     // A node with slots is not deleted.
@@ -56,7 +56,7 @@ fn nodes_are_added_and_deleted_by_the_tool() {
 #[test]
 fn a_rebalance_ends_at_the_second_slot_and_leaves_none_open() {
     let Some((mut cluster, mut all)) = three("balance") else { return };
-    let fresh = cluster.add_standin(&mut all, "");
+    let fresh = cluster.add_standin(&mut all, FULL_COVERAGE);
     let said =
         cluster.cli(&format!("--cluster rebalance {} --cluster-use-empty-masters", cluster.address(0)));
     assert_ne!(said.status, 0, "{said:?}");

@@ -13,7 +13,7 @@ use nix::sys::signal::Signal;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use standin_testbed::CommandOutput;
 
-use super::cluster::{Cluster, LONG};
+use super::cluster::{Cluster, FULL_COVERAGE, LONG};
 
 /// An authority's certificate, and one that it signed with its key, as files of this name.
 fn sign(folder: &Path, name: &str) {
@@ -69,13 +69,14 @@ pub(crate) fn member_over_tls(mut cluster: Cluster) {
     let made = cli(&cluster, 0, "node", &format!("--cluster create {} --cluster-yes", hosts.join(" ")));
     assert!(made.out.contains("[OK] All 16384 slots covered."), "{made:?}");
     cluster.wait_well(&all);
-    let witness = cluster.standin(&ours(&folder, "node"));
+    let witness = cluster.standin(&format!("{}\n{FULL_COVERAGE}", ours(&folder, "node")));
     all.push(witness);
     let (new, old) = (cluster.ip(witness), cluster.ip(0));
     let added = cli(&cluster, 0, "node", &format!("--cluster add-node {new}:6380 {old}:6380"));
     assert!(added.out.contains("[OK] New node added correctly."), "{added:?}");
     cluster.wait_well(&all);
     cluster.reshard(0, witness, 1);
+    assert!(cluster.log(witness).contains("slot-accepted"), "it has counted the keys over TLS");
     cluster.wait_checked(&[0, witness]);
 
     // A client is told the ports with TLS if it speaks TLS, else the others.

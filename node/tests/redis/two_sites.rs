@@ -3,7 +3,7 @@
 use std::thread::sleep;
 
 use super::client::ask_all;
-use super::cluster::{Cluster, NODE_TIMEOUT};
+use super::cluster::{Cluster, FULL_COVERAGE, NODE_TIMEOUT};
 
 /// In slots 0 and 9842: of the first master's, and of the second's.
 const KEYS: [&str; 2] = ["3560", "1"];
@@ -32,10 +32,11 @@ fn has(cluster: &Cluster, at: usize, key: &str, value: &str) -> bool {
 #[test]
 fn a_site_that_is_cut_off_loses_and_the_other_goes_on_with_the_witness() {
     let Some((mut cluster, mut all)) = sites("sites") else { return };
-    let witness = cluster.add_standin(&mut all, "");
+    let witness = cluster.add_standin(&mut all, FULL_COVERAGE);
     // The witness's slot is the last, which has no key.
     let (from, to) = (cluster.id(1), cluster.id(witness));
-    cluster.tell(witness, &format!("CLUSTER SETSLOT 16383 IMPORTING {from}"));
+    let import = format!("-h {} CLUSTER SETSLOT 16383 IMPORTING {from}", cluster.ip(witness));
+    assert_eq!(cluster.cli(&import).out, "OK\n");
     for at in [witness, 1, 0] {
         cluster.tell(at, &format!("CLUSTER SETSLOT 16383 NODE {to}"));
     }

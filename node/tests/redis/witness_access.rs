@@ -3,7 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use super::client::ask_all;
+use standin_testbed::test_network::ip;
+
+use super::client::{ask, ask_all};
 use super::cluster::{Cluster, LONG};
 
 /// A master with all slots and a witness with these options. Returns the witness.
@@ -123,4 +125,32 @@ fn a_witness_without_a_password_is_closed_if_the_masters_have_one() {
     assert!(cluster.ask(witness, "SUBSCRIBE news").is_some_and(|reply| reply.starts_with("-NOAUTH")));
     assert!(ask_as(&cluster, witness, "default any", "PING").starts_with("-WRONGPASS"));
     cluster.wait("it is logged", |it| it.log(witness).contains("password-missing"));
+}
+
+#[test]
+fn a_witness_without_a_password_serves_only_the_network_of_its_cluster() {
+    for options in ["", "bind = '::'"] {
+        let Some(mut cluster) = Cluster::new("networks") else { return };
+        let master = cluster.redis();
+        let witness = cluster.standin(options);
+        ip("addr add 10.0.1.254/24 dev lan");
+        cluster.host(witness).within(|| ip("addr add 10.0.1.2/24 dev eth0"));
+        let outside = "10.0.1.2:6379";
+        let mut early = TcpStream::connect(outside).expect("it listens");
+        early.set_read_timeout(Some(LONG)).expect("a timeout");
+        early.write_all(b"PSUBSCRIBE *\r\n").expect("it reads");
+        read_until(&mut early, ":1\r\n");
+
+        cluster.meet(master, witness);
+        read_until(&mut early, "-DENIED");
+        assert_eq!(cluster.ask(witness, "PING").as_deref(), Some("PONG"));
+
+        // The stored state is enough: no member connects after this restart.
+        cluster.kill(master);
+        cluster.stop(witness);
+        cluster.start(witness);
+        assert_ne!(ask(outside, "PING").as_deref(), Some("PONG"));
+        assert_eq!(cluster.ask_there(witness, "CONFIG SET protected-mode no"), "OK");
+        assert_eq!(ask(outside, "PING").as_deref(), Some("PONG"));
+    }
 }

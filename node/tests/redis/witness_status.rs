@@ -5,7 +5,7 @@ use std::process::Command;
 
 use standin_testbed::test_network::http_get;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, FULL_COVERAGE};
 
 const METRICS: &str = "metrics = \"0.0.0.0:4380\"\ndir = \"state\"";
 
@@ -89,7 +89,7 @@ fn another_node_timeout_is_reported_or_adopted() {
 fn a_witness_that_cannot_save_withholds_its_vote_and_stays_up() {
     let Some(mut cluster) = Cluster::new("unsaved") else { return };
     let mut all = cluster.masters_and_replicas(2);
-    let witness = cluster.add_standin(&mut all, METRICS);
+    let witness = cluster.add_standin(&mut all, &format!("{METRICS}\n{FULL_COVERAGE}"));
     cluster.reshard(1, witness, 1);
     wait_counts(&cluster, witness);
     let (state, aside) = (cluster.dir(witness).join("state"), cluster.dir(witness).join("aside"));

@@ -7,12 +7,12 @@ use standin_testbed::assert_in_time;
 use standin_testbed::test_network::http_get;
 
 use super::client::Line;
-use super::cluster::{Cluster, NODE_TIMEOUT};
+use super::cluster::{Cluster, FULL_COVERAGE, NODE_TIMEOUT};
 use super::log_times::{now, said_at};
 
 /// A witness joins and gets one slot.
 fn joined(cluster: &mut Cluster, all: &mut Vec<usize>) -> usize {
-    let witness = cluster.add_standin(all, "metrics = \"0.0.0.0:4380\"");
+    let witness = cluster.add_standin(all, &format!("metrics = \"0.0.0.0:4380\"\n{FULL_COVERAGE}"));
     cluster.reshard(0, witness, 1);
     witness
 }

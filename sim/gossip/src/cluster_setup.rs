@@ -40,6 +40,8 @@ pub struct Cluster {
     pub(super) no_failover: Vec<u32>,
     /// How witnesses get their node timeout.
     pub(super) witness_timeout: WitnessTimeout,
+    /// Witnesses have no `require-full-coverage` in their files.
+    pub(super) witnesses_adopt_coverage: bool,
     /// What operators and clients did.
     pub(super) operator_log: RefCell<OperatorLog>,
 }
@@ -51,8 +53,8 @@ pub(super) enum InitialRole {
     Master(u16, u16),
     /// A replica of this host.
     Replica(HostId),
-    /// A witness with this slot.
-    Witness(u16),
+    /// A witness, and its slot if it has one.
+    Witness(Option<u16>),
     /// A master without slots.
     Spare,
 }
@@ -131,7 +133,9 @@ impl Cluster {
     fn epoch(&self, host: HostId) -> u64 {
         let before = self.companions(host).filter(|other| *other <= host);
         before
-            .filter(|other| matches!(self.place(*other), InitialRole::Master(..) | InitialRole::Witness(_)))
+            .filter(|other| {
+                matches!(self.place(*other), InitialRole::Master(..) | InitialRole::Witness(Some(_)))
+            })
             .count() as u64
     }
 
@@ -143,8 +147,8 @@ impl Cluster {
         };
         let (shard, tail) = match self.place(host) {
             InitialRole::Master(first, last) => (id, owner(first, last)),
-            InitialRole::Witness(slot) => (id, owner(slot, slot)),
-            InitialRole::Spare => (id, "master - 0 1 0 connected\n".to_owned()),
+            InitialRole::Witness(Some(slot)) => (id, owner(slot, slot)),
+            InitialRole::Witness(None) | InitialRole::Spare => (id, "master - 0 1 0 connected\n".to_owned()),
             InitialRole::Replica(of) => {
                 let master = self.names[of.index()];
                 (master, format!("slave {master} 0 1 {} connected\n", self.epoch(of)))
@@ -176,6 +180,8 @@ impl Boot<Gossip> for Cluster {
         config.no_failover = self.no_failover.contains(&host.0);
         if matches!(self.place(host), InitialRole::Witness(_)) {
             config.role = Role::Witness;
+            config.adopts_coverage = self.witnesses_adopt_coverage;
+            config.accepts_full_coverage = config.require_full_coverage && !config.adopts_coverage;
             config.node_timeout = match self.witness_timeout {
                 WitnessTimeout::Same => config.node_timeout,
                 WitnessTimeout::Adopted => Config::new(config.listen, config.port).node_timeout,

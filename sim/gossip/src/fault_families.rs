@@ -80,9 +80,14 @@ pub(super) fn draw_settings(rng: &mut Rng) -> Vec<(String, String)> {
         (true, "repl-ping", rng.between(1, 10).to_string()),
     ]));
     // From a copy, so that later draws stay as they were.
-    let timeout = ["same", "adopted", "adopted", "15000"][rng.clone().below(4) as usize];
+    let mut rng = rng.clone();
+    let timeout = ["same", "adopted", "adopted", "15000"][rng.below(4) as usize];
     let has_witness = settings.iter().any(|(name, _)| name == "witnesses");
-    settings.extend(settings_on([(has_witness && timeout != "same", "witness-timeout", timeout.into())]));
+    settings.extend(settings_on([
+        (has_witness && timeout != "same", "witness-timeout", timeout.into()),
+        (has_witness && rng.chance(400_000), "witness-slot", "none".into()),
+        (has_witness && rng.chance(400_000), "witness-coverage", "adopted".into()),
+    ]));
     settings
 }
 

@@ -106,6 +106,8 @@ impl Kit for GossipKit {
         (Plant::FormerVotersCount.name(), 5_000),
         (Plant::WitnessWaitsForDisk.name(), 2_000),
         (Plant::TimeoutNotCompared.name(), 200),
+        (Plant::AnyNetworkServed.name(), 50),
+        (Plant::HarmfulSlotTaken.name(), 200),
     ];
 
     fn new(setup: &Setup) -> Result<Self, WrongSetting> {
@@ -121,12 +123,14 @@ impl Kit for GossipKit {
     }
 
     fn opening(&self) -> Vec<(Duration, Action)> {
-        if !self.cluster.fresh {
-            return Vec::new();
+        let mut steps = perform::slot_offers(&self.cluster);
+        if self.cluster.fresh {
+            let at = Duration::from_secs;
+            steps.push((at(1), Action::Create));
+            steps.extend([5, 8, 11, 14, 30, 60].map(|seconds| (at(seconds), Action::Enlist)));
         }
-        let at = Duration::from_secs;
-        let enlist = [5, 8, 11, 14, 30, 60].map(|seconds| (at(seconds), Action::Enlist));
-        [(at(1), Action::Create)].into_iter().chain(enlist).collect()
+        steps.sort_by_key(|&(after, _)| after);
+        steps
     }
 
     fn act(&mut self, world: &mut World<Gossip>, action: &Action) {

@@ -2,6 +2,7 @@
 
 use standin_base::machine::Endpoint;
 use standin_base::sorted::SortedSet;
+use standin_base::time::Duration;
 use standin_gossip::{Gossip, Order};
 use standin_sim_engine::kit_helpers::{able, hosts};
 use standin_sim_engine::world::World;
@@ -27,7 +28,11 @@ fn say(
     host: HostId,
     commands: Commands,
 ) -> Option<ScriptedConnectionId> {
-    let to = cluster.clients_port(world, host).filter(|_| able(world, host))?;
+    let mut to = cluster.clients_port(world, host).filter(|_| able(world, host))?;
+    // A witness that has moved does not serve its new address until its cluster uses that.
+    if up(world, host).is_some_and(|machine| !machine.serves_clients_at(to.ip())) {
+        to.set_ip(std::net::Ipv4Addr::LOCALHOST.into());
+    }
     Some(world.scripted_dial(host, None, &Endpoint::Tcp(to), commands.into_bytes()))
 }
 
@@ -100,6 +105,26 @@ pub(super) fn act(cluster: &Cluster, world: &mut World<Gossip>, action: &Action)
             tell(cluster, world, *host, line);
         }
     }
+}
+
+/// An operator offers slots to each witness that starts without one: a slot with a key, and then an empty one, twice.
+pub(super) fn slot_offers(cluster: &Cluster) -> Vec<(Duration, Action)> {
+    let at = Duration::from_secs;
+    let mut offers = Vec::new();
+    for host in (0..cluster.members).map(HostId) {
+        if cluster.place(host) == InitialRole::Witness(None) {
+            // No other action of a seed uses these slots.
+            let used = 1 + 2 * (host.0 % 500) as u16;
+            let empty = used + 1;
+            offers.extend([
+                (at(16), Action::Write(Write { slot: used, value: 1, times: 1, at: None })),
+                (at(20), Action::Import(used, host)),
+                (at(25), Action::Import(empty, host)),
+                (at(70), Action::Import(empty, host)),
+            ]);
+        }
+    }
+    offers
 }
 
 /// What undoes an action, where something has to.
@@ -225,7 +250,7 @@ fn create(cluster: &Cluster, world: &mut World<Gossip>) {
         let mut commands = Commands::new();
         let owned = match cluster.place(host) {
             InitialRole::Master(from, to) => Some((from, to)),
-            InitialRole::Witness(slot) => Some((slot, slot)),
+            InitialRole::Witness(slot) => slot.map(|slot| (slot, slot)),
             InitialRole::Replica(_) | InitialRole::Spare => None,
         };
         if host == first {

@@ -21,6 +21,8 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("witnesses", "the number of witnesses of each cluster, 0 to 9: the last hosts, with a slot each"),
     ("node-timeout", "a time from 100ms to 10m"),
     ("witness-timeout", "the witnesses' node timeout: same, adopted, or a time from 100ms to 10m"),
+    ("witness-slot", "given or none: whether the witnesses have their slots in the beginning"),
+    ("witness-coverage", "same or adopted: whether the witnesses' files have the other nodes' full-coverage"),
     ("persistence", "none, rdb or aof: what a node has of its keys after a restart"),
     ("start", "formed or fresh"),
     ("names", "host or random: what the names of a formed cluster's nodes begin with"),
@@ -45,6 +47,7 @@ struct ClusterShape {
     masters: u32,
     replicas: Option<u32>,
     witnesses: u32,
+    witnesses_lack_slots: bool,
     clusters: u32,
     random_names: bool,
 }
@@ -65,6 +68,7 @@ impl Default for Cluster {
             fresh: false,
             no_failover,
             witness_timeout: WitnessTimeout::Same,
+            witnesses_adopt_coverage: false,
             operator_log,
         }
     }
@@ -75,8 +79,14 @@ impl Cluster {
     pub(crate) fn new(setup: &Setup) -> Result<Self, WrongSetting> {
         let mut cluster =
             Self { members: setup.nodes, dictionary: Names::new(setup.seed), ..Self::default() };
-        let mut shape =
-            ClusterShape { masters: 3, replicas: None, witnesses: 0, clusters: 1, random_names: false };
+        let mut shape = ClusterShape {
+            masters: 3,
+            replicas: None,
+            witnesses: 0,
+            witnesses_lack_slots: false,
+            clusters: 1,
+            random_names: false,
+        };
         for (name, value) in &setup.settings {
             cluster.set(&mut shape, name, value)?;
         }
@@ -119,6 +129,8 @@ impl Cluster {
                     )),
                 }
             }
+            "witness-slot" => shape.witnesses_lack_slots = choice(value, "given", "none")?,
+            "witness-coverage" => self.witnesses_adopt_coverage = choice(value, "same", "adopted")?,
             "persistence" => {
                 config.persistence = match value {
                     "none" => Persistence::None,
@@ -153,13 +165,14 @@ impl Cluster {
             let hosts = half.min(self.members - first);
             let witnesses = shape.witnesses.min(hosts - 1);
             let masters = shape.masters.min(hosts - witnesses);
-            let slots = u32::from(SLOTS) - witnesses;
+            let slots = u32::from(SLOTS) - if shape.witnesses_lack_slots { 0 } else { witnesses };
             let end = |master: u32| (2 * slots * master + masters) / (2 * masters);
             for host in 0..hosts {
                 let place = if host < masters {
                     InitialRole::Master(end(host) as u16, (end(host + 1) - 1) as u16)
                 } else if host >= hosts - witnesses {
-                    InitialRole::Witness((slots + (host + witnesses - hosts)) as u16)
+                    let slot = (slots + (host + witnesses - hosts)) as u16;
+                    InitialRole::Witness((!shape.witnesses_lack_slots).then_some(slot))
                 } else {
                     let (round, of) = ((host - masters) / masters, (host - masters) % masters);
                     if shape.replicas.is_some_and(|most| round >= most) {
@@ -202,7 +215,7 @@ mod tests {
         assert_eq!(places[1], InitialRole::Master(5_461, 10_921));
         assert_eq!(places[2], InitialRole::Master(10_922, 16_382));
         assert_eq!(places[3..7], [0, 1, 2, 0].map(|of| InitialRole::Replica(HostId(of))));
-        assert_eq!(places[7], InitialRole::Witness(16_383));
+        assert_eq!(places[7], InitialRole::Witness(Some(16_383)));
     }
 
     #[test]

@@ -88,6 +88,12 @@ pub(super) fn flushslots(machine: &mut Gossip, call: &mut Request<'_>) -> Outcom
 }
 
 pub(super) fn setslot(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
+    let (slot, what) = parse_setslot(machine, call)?;
+    machine.refuse_harmful_slot(call)?;
+    with_slots(machine, call, |machine, call| machine.set_slot(call.now, call.out, slot, what))
+}
+
+pub(super) fn parse_setslot(machine: &Gossip, call: &Request<'_>) -> Outcome<(u16, SetSlot)> {
     if !machine.table.me().is_master() {
         return refuse(Denied::SetSlotAtReplica);
     }
@@ -110,7 +116,7 @@ pub(super) fn setslot(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
         word if is(word, "stable") => SetSlot::Stable,
         _ => return refuse(NO_ACTION),
     };
-    with_slots(machine, call, |machine, call| machine.set_slot(call.now, call.out, slot, what))
+    Ok((slot, what))
 }
 
 const NO_ACTION: &str = "Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP";

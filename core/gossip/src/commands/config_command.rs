@@ -42,7 +42,7 @@ struct Setting {
 enum Change {
     /// Not at run time.
     Never,
-    Switch(fn(&mut Config) -> &mut bool),
+    Switch(fn(&mut Config, bool)),
     /// From, to.
     Number(u64, u64, fn(&mut Config, u64)),
     Text(fn(&mut Config, &[u8]) -> Result<(), &'static str>),
@@ -58,7 +58,7 @@ macro_rules! switch {
         Setting {
             name: $name,
             tell: |config| yes(config.$field),
-            change: Change::Switch(|config| &mut config.$field),
+            change: Change::Switch(|config, on| config.$field = on),
         }
     };
 }
@@ -102,7 +102,21 @@ static SETTINGS: &[Setting] = &[
             config.repl_ping_period = Duration::from_secs(seconds);
         }),
     },
-    switch!("cluster-require-full-coverage", require_full_coverage),
+    Setting {
+        name: "cluster-require-full-coverage",
+        tell: |config| if config.adopts_coverage { String::new() } else { yes(config.require_full_coverage) },
+        change: Change::Switch(|config, on| {
+            config.adopts_coverage = false;
+            config.require_full_coverage = on;
+            // Tools set this on all nodes at once, so only the file can accept the risk.
+            config.accepts_full_coverage &= on;
+        }),
+    },
+    Setting {
+        name: "protected-mode",
+        tell: |config| config.protected_mode.map(yes).unwrap_or_default(),
+        change: Change::Switch(|config, on| config.protected_mode = Some(on)),
+    },
     switch!("cluster-allow-reads-when-down", allow_reads_when_down),
     switch!("cluster-allow-replica-migration", allow_replica_migration),
     switch!("cluster-replica-no-failover", no_failover),
@@ -291,6 +305,7 @@ fn get(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     let config = Config {
         preferred_endpoint: machine.preferred_endpoint(),
         adopts_endpoint: false,
+        adopts_coverage: false,
         ..machine.config.clone()
     };
     let told: Vec<(&str, String)> = names
@@ -373,11 +388,12 @@ fn apply(change: &Change, config: &mut Config, word: &[u8]) -> Result<(), String
     match change {
         Change::Never => Err("can't set immutable config".into()),
         Change::Switch(switch) => {
-            *switch(config) = match word {
+            let on = match word {
                 _ if is(word, "yes") => true,
                 _ if is(word, "no") => false,
                 _ => return Err("argument must be 'yes' or 'no'".into()),
             };
+            switch(config, on);
             Ok(())
         }
         Change::Number(from, to, put) => {

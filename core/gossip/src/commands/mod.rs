@@ -9,6 +9,7 @@
 //!
 //! Each file handles one family of commands. `canned` has the fixed replies, `login` and `permissions` decide
 //! who may run what, and `peer_questions` queries data nodes for information that the bus does not carry.
+//! `protected_mode` turns away clients on other networks, and `slot_check` decides whether a witness takes a slot.
 
 mod acl;
 mod canned;
@@ -33,11 +34,13 @@ mod login;
 mod newer_commands;
 mod peer_questions;
 mod permissions;
+mod protected_mode;
 mod pubsub;
 mod redirection;
 mod register_commands;
 mod replica_commands;
 mod request;
+mod slot_check;
 mod slot_stats;
 mod statistics;
 mod transactions;
@@ -178,6 +181,8 @@ pub(super) struct Clients {
     statistics: Statistics,
     #[cfg_attr(feature = "serde", serde(skip))]
     permissions: Permissions,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    protection: protected_mode::Protection,
     /// Options about keys that CONFIG SET has changed. One of them is a password.
     #[cfg_attr(feature = "serde", serde(skip))]
     key_options: config_command::KeyOptions,
@@ -429,6 +434,7 @@ impl Gossip {
             Ok(Admission::Run(row)) => self.run(&mut call, row),
         }
         self.clients.requests += 1;
+        self.questions.slot_checks.finish(link);
         if let Some(client) = self.clients.all.get_mut(&link) {
             // A verdict is good for the request that waited for it, even if that had no use for it.
             client.login.verdict = None;
@@ -491,7 +497,9 @@ impl Gossip {
             ));
         }
         let writes = if row.is_exec() { self.queued_writes(call.link) } else { row.flags.writes() };
-        if self.is_held(call.now, call.link, writes) || !queues && self.awaits_verdict(call, row) {
+        if self.is_held(call.now, call.link, writes)
+            || (!queues && (self.awaits_verdict(call, row) || self.awaits_slot_check(call, row)))
+        {
             return Ok(Admission::Postponed { writes });
         }
         if queues && !row.flags.contains(Flags::ENDS_MULTI) {

@@ -1,5 +1,5 @@
 //! Queries to the client ports of the masters with data, for what the bus does not carry: logins, permissions, their
-//! version, endpoint type and node timeout. Passwords go only to nodes that the configuration vouches for.
+//! version, endpoint type, settings and keys. Passwords go only to nodes that the configuration vouches for.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -20,6 +20,7 @@ use super::super::types::NodeId;
 use super::login::{Credentials, Rights, Verdict};
 use super::permissions::Check;
 use super::request::{Outcome, refuse_with_code};
+use super::slot_check::SlotChecks;
 
 /// Nodes that are asked about a user: one may have died unnoticed, or not know a new password yet.
 const JUDGES: usize = 2;
@@ -51,6 +52,7 @@ pub(in super::super) struct PeerQuestions {
     endpoint: Option<Preferred>,
     /// What remains to clients without a login, if the masters restrict theirs.
     pub(super) anonymous: Option<Rights>,
+    pub(super) slot_checks: SlotChecks,
     logged_untrusted: bool,
     logged_refusal: bool,
 }
@@ -71,6 +73,15 @@ enum Purpose {
     Permissions(Credentials, Vec<Check>),
     /// This master's settings.
     Survey(NodeId),
+    /// Whether a witness's slot does harm.
+    Inquiry(Inquiry),
+}
+
+/// What a witness asks one node about its slot.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Inquiry {
+    Settings(NodeId),
+    Keys { owner: NodeId, query: u64 },
 }
 
 #[derive(Clone)]
@@ -121,7 +132,7 @@ impl PeerQuestions {
 }
 
 /// The text behind a key of a map.
-fn field<'a>(map: &'a [Value], key: &str) -> Option<&'a [u8]> {
+pub(super) fn field<'a>(map: &'a [Value], key: &str) -> Option<&'a [u8]> {
     map.chunks(2).find_map(|pair| match pair {
         [Value::Bulk(name), Value::Bulk(value)] if name == key.as_bytes() => Some(&value[..]),
         _ => None,
@@ -202,6 +213,23 @@ impl Gossip {
         self.start_query(now, out, Purpose::Permissions(login, checks), &judges, &request);
     }
 
+    /// Sends commands to one node, after a login if it is trusted. The replies go to [`Self::inquiry_ended`].
+    pub(super) fn inquire(
+        &mut self,
+        now: Instant,
+        out: &mut Outbox<Self>,
+        inquiry: Inquiry,
+        node: SocketAddr,
+        commands: &[Vec<u8>],
+    ) {
+        let mut request = Vec::new();
+        if self.config.password.is_some() && self.is_trusted(node) {
+            request.push(self.own_login());
+        }
+        request.extend_from_slice(commands);
+        self.start_query(now, out, Purpose::Inquiry(inquiry), &[node], &request);
+    }
+
     /// Only for trusted nodes. A user without a password is let in with any.
     fn own_login(&self) -> Vec<u8> {
         let password = self.config.password.as_ref().map_or(&b"none"[..], Password::reveal);
@@ -255,7 +283,7 @@ impl Gossip {
         }
     }
 
-    fn wants_surveys(&self) -> bool {
+    pub(super) fn wants_surveys(&self) -> bool {
         (self.surveys || self.config.adopts_version || self.config.adopts_endpoint) && !self.keeps_data()
     }
 
@@ -369,7 +397,7 @@ impl Gossip {
                 received: 0,
                 replies: Vec::new(),
                 expected: request.len(),
-                logs_in: !matches!(purpose, Purpose::Survey(_)),
+                logs_in: matches!(purpose, Purpose::Login(_) | Purpose::Permissions(..)),
                 is_reusable,
                 since: now,
             };
@@ -431,7 +459,8 @@ impl Gossip {
         self.clients.waiting.extend(next);
         let Some(mut query) = self.questions.queries.remove(&connection.query) else { return };
         query.refused |= connection.is_refused();
-        let accepted = connection.after_hello().filter(|_| connection.is_complete());
+        let has_hello = connection.is_complete() && !matches!(query.purpose, Purpose::Inquiry(_));
+        let accepted = if has_hello { connection.after_hello() } else { None };
         if let Some((hello, _)) = accepted {
             let [name, version] = ["server", "version"]
                 .map(|key| String::from_utf8_lossy(field(hello, key).unwrap_or_default()));
@@ -456,6 +485,7 @@ impl Gossip {
                 self.permissions_checked(now, out, &login, checks, replies);
             }
             Purpose::Survey(master) => self.surveyed(out, master, &connection),
+            Purpose::Inquiry(inquiry) => self.inquiry_ended(inquiry, &connection.replies),
         }
     }
 
@@ -475,5 +505,6 @@ impl Gossip {
         }
         self.recheck_subscribers(now, out);
         self.survey(now, out);
+        self.poll_settings(now, out);
     }
 }

@@ -34,7 +34,7 @@ impl Gossip {
     }
 
     /// Whether this node may have these slots too. A witness votes with one, and could store the keys of none.
-    fn may_take(&self, slots: &[u16]) -> Result<(), Denied> {
+    pub(in super::super) fn may_take(&self, slots: &[u16]) -> Result<(), Denied> {
         self.may_own()?;
         let has_one =
             !self.table.me().slots().is_empty() || self.importing.keys().any(|it| !slots.contains(it));
@@ -151,6 +151,13 @@ impl Gossip {
         Ok(())
     }
 
+    /// A witness withdraws its acceptance of a slot.
+    pub(in super::super) fn cancel_import(&mut self, slot: u16) {
+        if self.importing.remove(&slot).is_some() {
+            self.todo |= Todo::SYNC;
+        }
+    }
+
     fn give_slot(
         &mut self,
         now: Instant,
@@ -165,6 +172,9 @@ impl Gossip {
         }
         if to == Ix::ME && owner != Some(Ix::ME) {
             self.may_take(&[slot])?;
+            if self.config.role == Role::Witness && owner.is_some() && !self.importing.contains_key(&slot) {
+                return Err(Denied::NotImported(slot));
+            }
         }
         if !holds {
             self.migrating.remove(&slot);

@@ -67,7 +67,9 @@ impl Gossip {
         let known = self.links.get_mut(link)?;
         known.open = true;
         known.local = local.ip();
-        known.node
+        let at = known.node?;
+        self.note_bus_address(link, at);
+        Some(at)
     }
 
     /// The next packet of what came on a stream of the bus; `None` once there is no whole one left, or no stream.
@@ -153,6 +155,7 @@ impl Gossip {
         }
         self.links.bind(link, at);
         self.table.get_mut(at).inbound = Some(link);
+        self.note_bus_address(link, at);
         self.count_redials(now, out, at);
     }
 

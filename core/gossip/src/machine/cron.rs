@@ -38,6 +38,7 @@ impl Gossip {
             self.ping_longest_silent(now);
             self.prune_links(now, out);
             if !self.keeps_data() {
+                self.prune_bus_addresses();
                 self.check_reachability(now, out);
                 self.check_vote(now, out);
             }

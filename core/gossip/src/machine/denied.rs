@@ -31,6 +31,8 @@ pub enum Denied {
     ResetWithKeys,
     /// Ours: a witness takes the slot that it votes with and no more.
     SlotsWithoutKeys,
+    /// Ours: a witness takes another node's slot only after it has accepted the import.
+    NotImported(u16),
     /// Ours: a witness or an observer stays what it is.
     RoleFixed(&'static str),
 }
@@ -48,6 +50,9 @@ texts! {
             "A witness takes one slot and stores no keys: keys of further slots could not be written. \
              For `redis-cli --cluster rebalance` give each master its number of slots as its weight; for `fix` \
              stop the witness, and start it again afterwards.";
+        Self::NotImported(slot) =>
+            "A witness takes slot {slot} from its owner only after it has accepted CLUSTER SETSLOT {slot} IMPORTING. \
+             Do not assign the slot to it on other nodes.";
         Self::UnknownNode => "Unknown node";
         Self::DontKnow => "I don't know about node";
         Self::SetSlotAtReplica => "Please use SETSLOT only with masters.";

@@ -91,6 +91,9 @@ impl Gossip {
                 out.notice(Notice::Met { id: answered, address });
             }
             self.blacklist.remove(&answered);
+            if let Some(link) = self.table.get(at).outbound {
+                self.note_bus_address(link, at);
+            }
             self.todo |= Todo::SAVE;
             return true;
         }

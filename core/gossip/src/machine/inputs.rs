@@ -102,7 +102,9 @@ impl Gossip {
             LinkInput::Accepted { port: port @ (CLIENTS | TLS_CLIENTS), from, local, .. } => {
                 let rights = self.anonymous_rights();
                 let plain = port == CLIENTS;
-                if !self.clients.accepted(now, link, (&from, &local), rights, plain) {
+                if self.clients.accepted(now, link, (&from, &local), rights, plain) {
+                    self.screen_client(now, out, link);
+                } else {
                     self.refuse_client(out, link);
                 }
             }
@@ -166,6 +168,9 @@ impl Gossip {
             return self.flush(now, out);
         }
         self.resume_clients(now, out);
+        if self.todo.contains(Todo::CLIENTS) {
+            self.screen_clients(now, out);
+        }
         if self.todo.contains(Todo::MANUAL) {
             self.manual_step();
         }

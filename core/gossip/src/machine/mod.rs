@@ -7,6 +7,8 @@
 //! | `denied.rs` `aux_fields.rs` | Redis' error messages; a node's auxiliary fields in `nodes.conf` |
 //! | `cluster_state.rs` `large_clusters.rs` | whether the cluster is up; fewer and smaller messages in large clusters |
 //! | `persistence.rs` | saves `nodes.conf` before any message that depends on it is sent |
+//! | `client_networks.rs` | the local addresses at which clients are served without a password |
+//! | `redis_settings.rs` | the other nodes' settings with which a witness's slot does harm |
 //! | `connections.rs` | bus connections: connecting, binding to a node, closing, framing |
 //! | `send.rs` `heartbeat.rs` | headers and broadcasts; PING, PONG and MEET with their gossip entries |
 //! | `reachability.rs` `data_files.rs` | proxies and missing hostnames; the data files of a simulated Redis |
@@ -26,6 +28,7 @@
 mod addresses;
 mod admin;
 mod aux_fields;
+mod client_networks;
 mod cluster_state;
 mod connections;
 mod cron;
@@ -47,6 +50,7 @@ mod persistence;
 mod reachability;
 mod receive;
 mod received_gossip;
+mod redis_settings;
 mod register_replication;
 mod registers;
 mod replica_migration;
@@ -71,11 +75,13 @@ use standin_base::timers::{Timer, Timers};
 
 use self::addresses::AddressReport;
 pub(super) use self::admin::SetSlot;
+pub(super) use self::client_networks::ServedAddresses;
 use self::cluster_state::ClusterHealth;
 pub use self::denied::Denied;
 use self::failover_attempt::Election;
 use self::manual_failover::ManualFailover;
 use self::persistence::StateWriter;
+pub(super) use self::redis_settings::{NodeSettings, SettingsReport, UncountedSlot};
 use self::register_replication::Replication;
 pub use self::registers::Register;
 use self::registers::Registers;
@@ -121,6 +127,10 @@ pub struct Gossip {
     pub(super) clients: Clients,
     #[cfg_attr(feature = "serde", serde(skip))]
     pub(super) questions: PeerQuestions,
+    #[cfg_attr(feature = "serde", serde(skip))]
+    pub(super) redis_settings: redis_settings::RedisSettings,
+    #[cfg_attr(feature = "serde", serde(default))]
+    bus_addresses: client_networks::BusAddresses,
     #[cfg_attr(feature = "serde", serde(default))]
     reachability: reachability::Reachability,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -197,6 +207,8 @@ bitflags::bitflags! {
         const SYNC = 8;
         /// Take the next step of a manual failover.
         const MANUAL = 16;
+        /// Check that the addresses which clients have connected to are still served.
+        const CLIENTS = 32;
     }
 }
 
@@ -271,6 +283,8 @@ impl Gossip {
             links: BusLinks::new(),
             clients: Clients::default(),
             questions: PeerQuestions::default(),
+            redis_settings: redis_settings::RedisSettings::default(),
+            bus_addresses: client_networks::BusAddresses::default(),
             reachability: reachability::Reachability::default(),
             data_file: data_files::DataFile::default(),
             vote_status: vote_status::VoteStatus::default(),

@@ -43,7 +43,8 @@ impl Gossip {
                 self.table.unclaimed.remove(slot);
                 continue;
             }
-            if self.importing.contains_key(&slot) {
+            // A witness must know the present owner, whom it asks before it takes the slot.
+            if self.importing.contains_key(&slot) && self.config.role != Role::Witness {
                 continue;
             }
             let claim_wins = owner.is_none_or(|owner| {

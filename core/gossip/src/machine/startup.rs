@@ -205,7 +205,7 @@ impl Gossip {
         let ip = if before.announce_ip == address.ip { me.address.ip } else { address.ip };
         me.address = Address { ip, ..address };
         drop(me);
-        self.todo |= Todo::STATE | Todo::SAVE;
+        self.todo |= Todo::STATE | Todo::SAVE | Todo::CLIENTS;
     }
 
     /// What the configuration says of this node itself.

@@ -141,8 +141,7 @@ impl Gossip {
             }
             findings.push(Finding { problem, log_at });
         }
-        // The layout is often at risk for a moment after a failover.
-        let is_transient = |finding: &Finding| finding.problem.is_of_layout() && finding.log_at.is_some();
+        let is_transient = |finding: &Finding| finding.problem.is_often_brief() && finding.log_at.is_some();
         if findings.iter().all(is_transient) && core::mem::take(&mut self.vote_status.is_logged) {
             out.notice(Notice::VoteCounts);
         }
@@ -186,6 +185,11 @@ impl Gossip {
             let is_cut = |replica: &Node| self.vote_status.cut_replicas.contains(replica, timeout);
             found.extend(layout_risks::find(&self.table, is_cut).map(|problem| (problem, SETUP_TIME)));
         }
+
+        found.extend(self.settings_problems().map(|problem| (problem, Duration::ZERO)));
+        // A node that is down is no such problem.
+        let unanswering = self.unanswering_nodes().find(|&(at, _)| self.reaches(now, self.table.get(at)));
+        found.extend(unanswering.map(|(_, node)| (VoteProblem::SettingsUnknown { node }, SETUP_TIME)));
         found
     }
 

@@ -20,7 +20,7 @@ use standin_base::kinds::notices;
 use standin_base::machine::Why;
 use standin_base::time::Duration;
 
-pub use self::vote_problem::VoteProblem;
+pub use self::vote_problem::{SlotHarm, VoteProblem};
 pub use self::why::{
     ClusterState, EpochCause, FailoverMode, FollowCause, ForgetCause, NoElectionCause, NoVote, PacketProblem,
     PreviousRole, StartRefusal, UnknownFeature,
@@ -222,6 +222,18 @@ notices! {
     /// Clients were disconnected because their login or permissions are no longer confirmed.
     "access-revoked" Info AccessRevoked { clients: u32 } [clients] =>
         "disconnected {clients} clients whose login or permissions the masters no longer confirm";
+    /// A client has connected to an address that is not served without a password. Set `requirepass`, if it is yours.
+    "client-denied" Warn ClientDenied { from: IpAddr, local: IpAddr } [from, local] =>
+        "turns away clients such as {from}, because it does not serve {local} without a password. To serve them, set \
+         `requirepass` or `protected-mode = false`";
+    /// The witness has refused a slot. Follow the advice in the line.
+    "slot-refused" Warn SlotRefused { slot: u16, harm: SlotHarm } [slot, harm] => "refuses slot {slot}: {harm}";
+    /// The witness has accepted a slot without knowing whether that does harm. See the problem `settings-unknown`.
+    "slot-unchecked" Warn SlotUnchecked { slot: u16, node: SocketAddr } [slot, node] =>
+        "accepts slot {slot}, but {}", VoteProblem::SettingsUnknown { node: *node };
+    /// The other nodes' answers show that the witness can take a slot.
+    "slot-accepted" Info SlotAccepted { slot: u16, owner: NodeId } [slot, owner] =>
+        "accepts slot {slot} of {owner:.8}: it is empty, and the nodes' settings allow it";
 }
 
 /// The address behind these words, or nothing.

@@ -2,7 +2,7 @@
 
 use core::net::{IpAddr, SocketAddr};
 
-use standin_base::kinds::problems;
+use standin_base::kinds::{problems, with_texts};
 use standin_base::time::Duration;
 
 problems! {
@@ -75,6 +75,45 @@ problems! {
             master: SocketAddr,
         } => "master {master} has no replica on another host that could be elected. Start or add one, and check its \
               `cluster-replica-no-failover` and its link to the master";
+        /// A node requires full coverage, and the witness's file does not accept that.
+        "full-coverage" FullCoverage {
+            /// The client address of one such node.
+            node: SocketAddr,
+        } => "{node} requires full coverage, so with a slot here the whole cluster stops while this witness is down. \
+              Set `cluster-require-full-coverage no` on every Redis node. To accept that risk instead, set \
+              `require-full-coverage` to true in this witness's file and restart it";
+        /// A master has replicas to spare, and Redis moves one to any master with slots that has none.
+        "replica-migration" ReplicaMigration {
+            /// The client address of that master or one of its replicas.
+            node: SocketAddr,
+        } => "{node} allows replica migration in a shard with several replicas, so with a slot here one of them moves \
+              to this witness and stops replicating. Set `cluster-allow-replica-migration no` on every Redis node";
+        /// A Redis node replicates the witness.
+        "stray-replica" StrayReplica {
+            /// Its client address.
+            replica: SocketAddr,
+        } => "{replica} replicates this witness, which has no data. Set `cluster-allow-replica-migration no` on every \
+              Redis node, then run CLUSTER REPLICATE there with the ID of its master";
+        /// A node does not answer the witness's queries.
+        "settings-unknown" SettingsUnknown {
+            /// The client address of one such node.
+            node: SocketAddr,
+        } => "{node} does not answer CONFIG GET or CLUSTER COUNTKEYSINSLOT, so this witness cannot tell whether its \
+              slot harms the cluster. Check that node's client port, `requirepass`, `data-nodes` and the permissions of \
+              `data-node-user`. Every Redis node should have `cluster-require-full-coverage no` and \
+              `cluster-allow-replica-migration no`";
+    }
+}
+
+with_texts! {
+    /// Why a witness refuses a slot. Its text ends with the remedy.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+    pub enum SlotHarm {
+        /// A setting of another node.
+        Setting(problem: VoteProblem) => "{problem}";
+        /// The slot has this many keys.
+        Keys(keys: u64) => "it has keys ({keys}), which its owner would delete. Choose a slot that no key uses";
     }
 }
 
@@ -95,18 +134,23 @@ impl VoteProblem {
             | Self::TooFewMasters
             | Self::HostMajority { .. }
             | Self::ZoneMajority { .. }
-            | Self::NoReplica { .. } => false,
+            | Self::NoReplica { .. }
+            | Self::FullCoverage { .. }
+            | Self::ReplicaMigration { .. }
+            | Self::StrayReplica { .. }
+            | Self::SettingsUnknown { .. } => false,
         }
     }
 
-    /// Whether it concerns where masters and replicas run, rather than the witness itself.
-    pub(crate) const fn is_of_layout(&self) -> bool {
+    /// Whether it often appears for a moment when another node fails.
+    pub(crate) const fn is_often_brief(&self) -> bool {
         matches!(
             self,
             Self::TooFewMasters
                 | Self::HostMajority { .. }
                 | Self::ZoneMajority { .. }
                 | Self::NoReplica { .. }
+                | Self::SettingsUnknown { .. }
         )
     }
 }

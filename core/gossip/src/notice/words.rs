@@ -11,7 +11,7 @@ use super::super::config::Role;
 use super::super::types::{Epoch, NodeId};
 use super::{
     ClusterState, EpochCause, FailoverMode, FollowCause, ForgetCause, NoElectionCause, NoVote, PacketProblem,
-    PreviousRole, StartRefusal, UnknownFeature, VoteProblem,
+    PreviousRole, SlotHarm, StartRefusal, UnknownFeature, VoteProblem,
 };
 
 words! {
@@ -47,13 +47,21 @@ words! {
         PacketProblem::OwnMaster => [4],
         PacketProblem::Type(number) => [0x100 | u64::from(number)],
     };
-    problem: VoteProblem => [VoteProblem::KINDS.iter().take_while(|kind| **kind != problem.kind()).count() as u64];
+    problem: VoteProblem => [problem_word(problem)];
+    harm: SlotHarm => match harm {
+        SlotHarm::Setting(problem) => [0, problem_word(problem)],
+        SlotHarm::Keys(keys) => [1, *keys],
+    };
     feature: UnknownFeature => match *feature {
         UnknownFeature::Packet(kind) => [kind.into()],
         UnknownFeature::Extension(kind) => [1 << 16 | u64::from(kind)],
         UnknownFeature::NodeFlag(bit) => [2 << 16 | u64::from(bit)],
         UnknownFeature::PacketFlag(bit) => [3 << 16 | u64::from(bit)],
     };
+}
+
+fn problem_word(problem: &VoteProblem) -> u64 {
+    VoteProblem::KINDS.iter().take_while(|kind| **kind != problem.kind()).count() as u64
 }
 
 fn ip_word(ip: IpAddr) -> u64 {

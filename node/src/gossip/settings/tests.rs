@@ -21,6 +21,7 @@ fn an_empty_file_is_redis_defaults() {
         Config {
             adopts_version: true,
             adopts_endpoint: true,
+            adopts_coverage: true,
             ..Config::new("0.0.0.0".parse().unwrap(), 6379)
         }
     );
@@ -53,12 +54,20 @@ fn every_example_of_the_template_is_taken() {
         .filter(|line| !line.starts_with("dir") && !line.contains("tls-"))
         .map(|line| format!("{line}\n"))
         .collect();
-    assert_eq!(text.lines().count(), 12, "{text}");
+    assert_eq!(text.lines().count(), 14, "{text}");
     let settings = parse(&text, &folder).unwrap();
     assert_eq!(settings.config.announce_ip, "192.0.2.10".parse().ok());
     assert_eq!(settings.config.announced_port(), 6379);
     assert_eq!(settings.config.announced_bus_port(), 16379);
     assert_eq!(settings.config.hostname.as_deref(), Some("witness.example.org"));
+}
+
+#[test]
+fn only_a_written_line_accepts_full_coverage() {
+    let accepts = |text: &str| parse(text, here()).unwrap().config.accepts_full_coverage;
+    assert!(accepts("require-full-coverage = true"));
+    assert!(!accepts("require-full-coverage = false"));
+    assert!(!accepts(&template()));
 }
 
 #[test]

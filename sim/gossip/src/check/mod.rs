@@ -3,7 +3,7 @@
 //! Elections: `votes`, `election_wins`, `config_epochs`. PFAIL and FAIL: `failure_detection`. Slots:
 //! `slot_ownership`, `slot_updates`. Which nodes serve, and which may be known: `minority_stops`, `membership`.
 //! After the heal: `convergence`. Data: `replica_data`, `acknowledged_writes`, `slot_availability`.
-//! Witnesses: `witness`. `observation` is how checkers look at a node, `promises` the names of all.
+//! Witnesses: `witness`, `witness_harm`. `observation` is how checkers look at a node, `promises` the names of all.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "a checker looks at what concerns it")]
 
@@ -23,6 +23,7 @@ mod slot_ownership;
 mod slot_updates;
 mod votes;
 mod witness;
+mod witness_harm;
 
 use std::rc::Rc;
 
@@ -63,6 +64,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Gossip>>> {
         Box::new(acknowledged_writes::AcknowledgedWrites::new(cluster())),
         Box::new(slot_availability::SlotAvailability::new(cluster())),
         Box::new(witness::Witnesses::new(cluster())),
+        Box::new(witness_harm::WitnessHarm::new(cluster())),
     ];
     all.extend(lost_writes::all(&cluster()));
     all

@@ -45,4 +45,6 @@ pub(crate) const PROMISES: &[Promise] = &[
     ("slot-loss-needs-a-failover", "acknowledged-writes", "docs/simulator/reference.md, What is checked"),
     ("witness-answers-pings", "witnesses", "docs/development/redis-cluster-protocol.md, State file"),
     ("vote-status-is-true", "witnesses", "docs/redis/reference.md, Whether the vote counts"),
+    ("witness-serves-its-network", "witness-harm", "docs/redis/reference.md, Clients without a password"),
+    ("witness-slot-is-harmless", "witness-harm", "docs/redis/reference.md, Whether the slot does harm"),
 ];

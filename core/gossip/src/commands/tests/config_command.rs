@@ -30,7 +30,8 @@ fn config_rewrite_answers_once_the_file_is_written() {
     assert_eq!(
         told,
         "cluster-node-timeout=5000 cluster-replica-validity-factor=10 cluster-migration-barrier=1 \
-         repl-ping-replica-period=10 cluster-require-full-coverage=yes cluster-allow-reads-when-down=no \
+         repl-ping-replica-period=10 cluster-require-full-coverage=yes protected-mode= \
+         cluster-allow-reads-when-down=no \
          cluster-allow-replica-migration=yes cluster-replica-no-failover=no \
          cluster-preferred-endpoint-type=ip cluster-announce-hostname= cluster-announce-ip= \
          cluster-announce-port=0 cluster-announce-bus-port=0 requirepass= availability-zone= "

@@ -6,7 +6,9 @@ mod command_table;
 mod config_command;
 mod key_counts;
 mod limits;
+mod protected_mode;
 mod replies;
+mod slot_check;
 mod slot_migration;
 
 use alloc::collections::BTreeMap;

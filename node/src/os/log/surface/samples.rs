@@ -151,7 +151,9 @@ enums! {
         Replicated { by, at, back_to }, NameElsewhere { ip, bus_port }, NotKnown { of, what }, NameTwice { own },
         NotReached { nodes, first }, VoteDetoured { to }, HostnameMissing, PasswordMissing,
         SlotsWithoutKeys { slots }, VoteAtRisk { problem }, VoteCounts, TimeoutAdopted { timeout },
-        MeetRepeated { id }, DataNodesMissing { master }, QueryRefused { master }, AccessRevoked { clients };
+        MeetRepeated { id }, DataNodesMissing { master }, QueryRefused { master }, AccessRevoked { clients },
+        ClientDenied { from, local }, SlotRefused { slot, harm }, SlotUnchecked { slot, node },
+        SlotAccepted { slot, owner };
     gossip::notice::ClusterState => Ok, Uncovered, Minority, Waiting;
     gossip::notice::EpochCause => Collision, Election, Takeover, Import, Bump, Set;
     gossip::notice::FailoverMode => Default, Force, Takeover;
@@ -166,7 +168,9 @@ enums! {
     gossip::notice::UnknownFeature => Packet(what), Extension(what), NodeFlag(what), PacketFlag(what);
     gossip::notice::VoteProblem => StateLost, NotJoined, NoSlot, Isolated, NotKnown { node }, CannotSave, SlowDisk,
         NodeTimeout { own, masters }, ExtraSlots { slots }, TooFewMasters, HostMajority { host, votes, all },
-        ZoneMajority { host, votes, all }, NoReplica { master };
+        ZoneMajority { host, votes, all }, NoReplica { master }, FullCoverage { node }, ReplicaMigration { node },
+        StrayReplica { replica }, SettingsUnknown { node };
+    gossip::notice::SlotHarm => Setting(problem), Keys(keys);
     gossip::config::Role => Witness, Replica { stands }, Observer, Register;
 
     bytes::DecodeError => Short { wanted, left }, Trailing { left }, BadValue { field, value },
