@@ -280,9 +280,7 @@ impl<T> Events<T> {
     /// never waits).
     pub(super) fn request(&mut self, cx: &mut Cx<'_>, wanted: Wanted<T>) -> Option<(Event, T, Ended)> {
         let is_monitor = wanted.event == Event::Monitor;
-        let ended = self.cancel_running(cx, |running| {
-            (running.event == Event::Monitor || running.gives_way) && !is_monitor
-        });
+        let ended = if is_monitor { None } else { self.interrupt(cx) };
         if self.running.is_none() {
             self.running = Some(Running::begin(cx, wanted));
         } else if is_monitor || self.waiting.len() >= WAITING_MAX {
@@ -290,7 +288,13 @@ impl<T> Events<T> {
         } else {
             self.waiting.push_back(wanted);
         }
-        ended.map(Wanted::cancelled)
+        ended
+    }
+
+    /// Ends the event under way if any other would end it. No event waits behind such a one.
+    pub(super) fn interrupt(&mut self, cx: &mut Cx<'_>) -> Option<(Event, T, Ended)> {
+        self.cancel_running(cx, |running| running.event == Event::Monitor || running.gives_way)
+            .map(Wanted::cancelled)
     }
 
     /// Ends the event under way, if it is such a one.
@@ -332,6 +336,12 @@ impl<T> Events<T> {
         self.waiting.remove(at).map(Wanted::cancelled)
     }
 
+    /// The event under way and those that wait, each with what is to follow it.
+    pub(super) fn pending(&self) -> impl Iterator<Item = (Event, &T)> {
+        let running = self.running.iter().map(|running| &running.wanted);
+        running.chain(&self.waiting).map(|wanted| (wanted.event, &wanted.then))
+    }
+
     /// Whether no event is under way.
     pub(super) const fn is_idle(&self) -> bool {
         self.running.is_none()
@@ -361,7 +371,7 @@ impl<T> Events<T> {
     /// addresses have gone.
     pub(super) fn forget_waiting(&mut self, cx: &mut Cx<'_>) {
         self.waiting.retain(|wanted| cx.by_lease && wanted.event == Event::ReleaseIp);
-        self.cancel_running(cx, |running| running.event == Event::Monitor || running.gives_way);
+        self.interrupt(cx);
     }
 }
 

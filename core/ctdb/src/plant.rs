@@ -72,6 +72,10 @@ plants! {
     StopsWithoutHandover "stops-without-handover",
     /// A node that is lost keeps its last known health.
     LostNodeStaysHealthy "lost-node-stays-healthy",
+    /// With leases, `takeip` does not wait for the previous holder's `releaseip`.
+    TakeipDoesNotWait "takeip-does-not-wait",
+    /// With leases, `takeip` also waits for a holder that has fallen silent.
+    SilentNodeIsAwaited "silent-node-is-awaited",
 }
 
 /// A nodes file as a planted bug may read it.

@@ -4,6 +4,7 @@ mod attacks;
 mod command;
 #[path = "../common/mod.rs"]
 mod common;
+mod event_order;
 mod hosts;
 mod quorum;
 mod stock;

@@ -40,6 +40,8 @@ pub struct Cluster {
     pub partial: bool,
     /// The stock script changes addresses; else the daemon does so itself.
     pub stock_scripts: bool,
+    /// How long the service's script takes for `releaseip`, if not as long as any other.
+    pub(super) releaseip_time: Option<Duration>,
     /// The hosts' kernels let every address be bound.
     pub(super) nonlocal_bind: bool,
     /// The hosts' kernels look for other hosts with a new IPv6 address.
@@ -87,6 +89,8 @@ pub(super) const NODES: &str = "nodes";
 pub(super) const CONF: &str = "ctdb.conf";
 /// The event script that sees to public addresses.
 const ADDRESS_SCRIPT: &str = "10.interface.script";
+/// The event script of an operator's service.
+const SERVICE_SCRIPT: &str = "50.service.script";
 pub(super) const VERSION: &str = "samba-version";
 /// Whether the daemon is started with `--quorum`, where that is not as at the beginning.
 pub(super) const QUORUM: &str = "quorum";
@@ -280,6 +284,12 @@ impl Boot<Ctdb> for Cluster {
     }
 
     fn script(&self, host: &ScriptView<'_>, run: &ScriptRun<'_>) -> ScriptOutcome {
+        if run.name() == SERVICE_SCRIPT && run.event == "releaseip" {
+            return ScriptOutcome {
+                takes: self.releaseip_time.map(|time| (time, time)),
+                ..ScriptOutcome::default()
+            };
+        }
         if run.name() != ADDRESS_SCRIPT {
             return ScriptOutcome::default();
         }
@@ -330,7 +340,7 @@ pub(super) fn world(setup: &Setup, cluster: &Rc<Cluster>) -> World<Ctdb> {
             let options = b"CTDB_PARTIALLY_ONLINE_INTERFACES=yes\n";
             world.disk(host).edit(&cluster.config.script_options_file, options);
         }
-        for name in ["00.ctdb.script", "50.service.script"] {
+        for name in ["00.ctdb.script", SERVICE_SCRIPT] {
             world.scripts(host).install(name, true);
         }
         world.scripts(host).install(ADDRESS_SCRIPT, cluster.stock_scripts);

@@ -3,6 +3,7 @@
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
 use standin_ctdb::files::public_addresses::PublicAddress;
+use standin_sim_engine::kit_helpers::switch;
 use standin_sim_engine::plan::fault_families::{host, one, s, settings_on, two};
 use standin_sim_engine::plan::{Family, Setup, StepAction, Tuning};
 use standin_sim_engine::world::fault::{AddressRef, Fault, Target, interface_name};
@@ -265,6 +266,7 @@ const fn is_recorded(seed: u64) -> bool {
 }
 
 /// About a third of all seeds serve addresses by leases. A planted bug is looked for by the rules that it belongs to.
+/// Where a seed uses leases, `releaseip` is slow in one of three.
 pub(super) fn draw_quorum(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
     let drawn = rng.chance(530_000);
     // A majority takes three nodes, `standind` has no `--quorum` beside `--strict`, and what seeds with databases are
@@ -277,7 +279,18 @@ pub(super) fn draw_quorum(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)>
         _ => false,
     };
     let can_be = setup.nodes >= 3 && setup.plant.is_none() && !setup.settings.iter().any(excludes);
-    settings_on([(drawn && can_be && !is_recorded(setup.seed), "quorum", "1".into())])
+    let gets_leases = drawn && can_be && !is_recorded(setup.seed);
+
+    let is_on =
+        |(name, value): &(String, String)| name.eq_ignore_ascii_case(QUORUM) && switch(value) != Some(false);
+    let is_mixed = setup.settings.iter().any(|(name, _)| name.eq_ignore_ascii_case("no-quorum"));
+    let has_leases = gets_leases || (setup.nodes >= 3 && !is_mixed && setup.settings.iter().any(is_on));
+    let is_given = setup.settings.iter().any(|(name, _)| name.eq_ignore_ascii_case("releaseip-time"));
+    let is_slow = has_leases && !is_given && rng.chance(330_000);
+    settings_on([
+        (gets_leases, "quorum", "1".into()),
+        (is_slow, "releaseip-time", format!("{}ms", rng.between(100, 2_000))),
+    ])
 }
 
 /// Tunables as operators have them: each end of what can be lived with, and something between. What

@@ -146,6 +146,8 @@ impl Kit for CtdbKit {
         (Plant::StubStaysMaster.name(), 500),
         (Plant::StopsWithoutHandover.name(), 50),
         (Plant::LostNodeStaysHealthy.name(), 20),
+        (Plant::TakeipDoesNotWait.name(), 20),
+        (Plant::SilentNodeIsAwaited.name(), 20),
         (LeasePlant::NoMargin.name(), 20),
         (LeasePlant::LivingMajority.name(), 50),
         (LeasePlant::LeaseRevives.name(), 50),

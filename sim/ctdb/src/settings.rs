@@ -45,6 +45,7 @@ pub(super) const SETTINGS: &[(&str, &str)] = &[
     ("leader-timeout", "whole seconds, from 1s to 1h"),
     ("partial", "true or false: a node with one interface up is healthy"),
     ("scripts", "stock or builtin"),
+    ("releaseip-time", "whole milliseconds, up to 1min: how long the service's script takes for releaseip"),
     ("accept_dad", "true or false: the hosts' kernels look for duplicates of new IPv6 addresses"),
     ("ip_nonlocal_bind", "true or false: the hosts' kernels let every address be bound"),
     ("adopt-version", "true or false: a node takes over the version of an older neighbour"),
@@ -110,6 +111,9 @@ impl Cluster {
     fn plant(&mut self, name: &str) -> Option<()> {
         if let Some(plant) = Plant::ALL.iter().find(|plant| plant.name() == name) {
             self.config.plants = Plants::with(*plant);
+            if matches!(plant, Plant::TakeipDoesNotWait | Plant::SilentNodeIsAwaited) {
+                self.config.quorum.get_or_insert(Timing::NORMAL);
+            }
         } else {
             let plant = leases::Plant::ALL.iter().find(|plant| plant.name() == name)?;
             self.config.lease_plants = leases::Plants::with(*plant);
@@ -201,6 +205,10 @@ impl Cluster {
             }
             "adopt-version" => self.config.adopts_version = switch(value)?,
             "scripts" => self.stock_scripts = choice(value, "builtin", "stock")?,
+            "releaseip-time" => {
+                let millis = whole_time(value, Duration::from_millis(1), 0..=60_000)?;
+                self.releaseip_time = Some(Duration::from_millis(millis.into()));
+            }
             "accept_dad" => self.duplicate_detection = switch(value)?,
             "ip_nonlocal_bind" => self.nonlocal_bind = switch(value)?,
             _ => return None,

@@ -196,8 +196,7 @@ impl Daemon {
             RequestData::TakeoverIp(ip) => return self.takeover_asked(now, out, asker, ip),
             RequestData::IpReallocated => {
                 self.announce_kept(now, out);
-                self.reallocated_by_leader(now);
-                self.run_event(now, out, Event::IpReallocated, After::Reallocated(asker));
+                self.reallocation_asked(now, out, asker);
                 return None;
             }
             RequestData::AddPublicIp(asked) if self.state.find(asked.address.ip()).is_some() => {

@@ -42,6 +42,7 @@ use super::shutdown::Leaving;
 use super::start::Boot;
 use super::who_serves::placement::Placement;
 use super::who_serves::reallocation::Reallocation;
+use super::who_serves::waiting_takes::WaitingTakes;
 use super::who_serves::which_rules::{LeaseWords, Rules};
 
 /// What ctdbd runs in its main process.
@@ -129,6 +130,9 @@ pub(super) struct Daemon {
     /// When `ipreallocated` follows moves by leases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) reallocation: Reallocation,
+    /// The `takeip` events that wait for another node's `releaseip`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) waiting_takes: WaitingTakes,
     /// Addresses that go by leases, as this host has them.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) reconciler: Reconciler,

@@ -65,8 +65,9 @@ impl Daemon {
             }
             After::Told(address) => {
                 if event == Event::TakeIp {
-                    self.scripts_told(now, address, ended);
+                    self.scripts_told(now, out, address, ended);
                 }
+                self.waiting_takes.release_ended |= event == Event::ReleaseIp;
                 if event != Event::ReleaseIp && ended == Ended::Ok {
                     self.reallocation.address_taken();
                 }

@@ -24,7 +24,10 @@ const MONITOR_AGAIN: Duration = Duration::from_millis(1_300);
 
 impl Daemon {
     pub(super) fn monitor_due(&mut self, now: Instant, out: Out<'_>) {
-        if monitor::may_run(&self.state) || self.rules.are_leases() {
+        if !self.waiting_takes.is_empty() && !self.link_lost {
+            // Like a queued `takeip`, one that waits postpones the event: scripts may check the service of each address.
+            self.ended.push_back((Event::Monitor, After::Monitor, Ended::Cancelled));
+        } else if monitor::may_run(&self.state) || self.rules.are_leases() {
             self.run_event(now, out, Event::Monitor, After::Monitor);
         } else {
             self.timers.set(Wake::Monitor, now + self.monitor.wait());

@@ -66,6 +66,16 @@ impl Ctdb {
             && (daemon.kernel.holds(address) || daemon.reconciler.is_changing(address))
     }
 
+    /// The addresses that have left this node by leases, and whose `releaseip` is queued or running.
+    pub fn pending_releases(&self) -> impl Iterator<Item = IpAddr> {
+        self.daemon.pending_releases()
+    }
+
+    /// The addresses whose `takeip` waits for another node's `releaseip`.
+    pub fn waiting_takes(&self) -> impl Iterator<Item = IpAddr> {
+        self.daemon.waiting_takes.addresses()
+    }
+
     /// How long leases last, while they say who serves an address.
     #[must_use]
     pub fn leases_in_force(&self) -> Option<Timing> {

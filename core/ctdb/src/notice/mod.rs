@@ -316,6 +316,11 @@ notices! {
     "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
         "node {at} runs a release before 0.8.0, which this release does not support: upgrade it to 0.8.0 first, or stop \
          all nodes and upgrade them together";
+    /// No other node is still releasing an address that has come here by leases, so its `takeip` is queued.
+    "takeip-queued" Debug TakeipQueued { address: IpAddr } [address] => "{address}";
+    /// `takeip` runs although another node has not finished `releaseip`. Speed up that node's scripts, or raise `EventScriptTimeout`.
+    "releaseip-overdue" Warn ReleaseipOverdue { address: IpAddr, pnn: Pnn, limit: Duration } [address, pnn, limit] =>
+        "{pnn} has not finished releaseip for {address} within {limit}, so takeip runs here without waiting longer";
 }
 
 /// `4.17`.

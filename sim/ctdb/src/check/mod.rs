@@ -14,6 +14,7 @@ mod connections;
 mod databases;
 mod duplicate_addresses;
 mod elections;
+mod event_order;
 mod failure_detection;
 mod handover;
 mod leadership;
@@ -86,6 +87,7 @@ pub(super) fn all(cluster: &Rc<Cluster>) -> Vec<Box<dyn Checker<Ctdb>>> {
         all.push(Box::new(leases::OneHost::new(cluster())));
         if !cluster().config.failover_disabled {
             all.push(Box::new(served_while_faults_last::Meanwhile::new(cluster())));
+            all.push(Box::new(event_order::EventOrder::new(cluster(), truth())));
         }
     }
     all

@@ -61,4 +61,6 @@ pub(crate) const PROMISES: &[Promise] = &[
     ("one-host-by-lease", "leases", "docs/reference/leases.md, Guarantees"),
     ("majority-serves", "served-while-faults-last", "docs/reference/leases.md, Guarantees"),
     ("leases-off-for-a-reason", "leases", "docs/reference/leases.md, Guarantees"),
+    ("takeip-follows-releaseip", "event-order", "docs/ctdb/reference.md, Events with leases"),
+    ("takeip-waits-for-a-reason", "event-order", "docs/ctdb/reference.md, Events with leases"),
 ];

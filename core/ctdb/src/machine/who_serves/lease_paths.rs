@@ -17,6 +17,7 @@ use super::super::Daemon;
 use super::super::between_daemons::Access;
 use super::majority::Quorum;
 use super::placement::member;
+use super::releases::Releasing;
 
 /// For so long counts what a node has said of the datagrams that it misses.
 const WORD: Duration = Duration::from_secs(1);
@@ -105,15 +106,19 @@ impl Quorum {
         // Lists may be long, so they are encoded only once.
         let whole = OnceCell::new();
         let short = message.without_lists();
+        let is_heartbeat = matches!(message, Message::Heartbeat { .. });
+        let releasing =
+            if is_heartbeat { Releasing::encode(&daemon.pending_releases().collect()) } else { Vec::new() };
         for pnn in daemon.state.all().filter(|pnn| to(*pnn)) {
             let Some(peer) = daemon.lease_peer(pnn) else { continue };
-            let bytes = match &short {
+            let mut bytes = match &short {
                 None => self.datagram(me, message),
                 Some((digest, short)) if self.leases.knows_lists(now, member(pnn), *digest) => {
                     self.datagram(me, short)
                 }
                 Some(_) => whole.get_or_init(|| self.datagram(me, message)).clone(),
             };
+            bytes.extend(&releasing);
             let misses = self.paths.silent.get(&pnn).is_some_and(|(since, _)| now.since(*since) >= soon);
             let is_missed = self.paths.missed.get(&pnn).is_some_and(|at| now.since(*at) < WORD);
             if misses || is_missed {

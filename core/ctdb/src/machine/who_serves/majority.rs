@@ -26,6 +26,7 @@ use super::super::{Ctdb, Daemon, Out};
 use super::lease_notices::Seen;
 use super::lease_paths::LeasePaths;
 use super::placement::member;
+use super::releases::{PeerReleases, Releasing};
 use super::reports::has_arrived;
 use super::which_rules::Rules;
 
@@ -44,6 +45,8 @@ pub(in super::super) struct Quorum {
     /// What was offered, by all that it depends on.
     offered: Option<[u64; 5]>,
     pub(in super::super) paths: LeasePaths,
+    #[cfg_attr(feature = "serde", serde(default))]
+    releases: PeerReleases,
     /// How many nodes the nodes file has.
     count: u32,
     /// Nodes get or lose their vote one after the other.
@@ -68,6 +71,7 @@ impl Quorum {
             distributed: None,
             offered: None,
             paths: LeasePaths::default(),
+            releases: PeerReleases::default(),
             count: 0,
             in_steps: false,
         };
@@ -124,7 +128,7 @@ impl Ctdb {
         if let (Some(quorum), Some(from)) = (&mut self.quorum, from) {
             quorum.paths.heard(from);
         }
-        self.leases_heard(now, out, from, datagram.peer, envelope);
+        self.leases_heard(now, out, from, datagram.peer, envelope, Releasing::decode(&datagram.bytes));
     }
 
     /// Reports a node that sends only obsolete heartbeats, and waits while it serves under another nodes file.
@@ -151,7 +155,7 @@ impl Ctdb {
         if let Some(quorum) = &mut self.quorum {
             quorum.paths.told(now, from, *misses != 0);
         }
-        self.leases_heard(now, out, Some(from), peer, envelope);
+        self.leases_heard(now, out, Some(from), peer, envelope, Releasing::decode(datagram));
     }
 
     /// Where the heartbeats of other nodes come in: beside the port for packets.
@@ -221,6 +225,7 @@ impl Ctdb {
         from: Option<Pnn>,
         peer: SocketAddr,
         said: Envelope,
+        releasing: Releasing,
     ) {
         if let (Some(from), Some(quorum)) = (from, &mut self.quorum) {
             quorum.paths.decoded(from);
@@ -228,7 +233,7 @@ impl Ctdb {
         }
         match (self.is_of_two(), &mut self.quorum, from) {
             (_, Some(quorum), Some(from)) if quorum.counts(from, &said) => {
-                quorum.heard(via!(self, now, out), from, said);
+                quorum.heard(via!(self, now, out), from, said, releasing);
             }
             (true, ..) => self.daemon.leases_heard_by_two(now, out, peer, &said.message),
             (false, Some(quorum), _) => quorum.heard_by_other_list(via!(self, now, out), from, peer, &said),
@@ -266,11 +271,16 @@ impl Ctdb {
             quorum.follow(now, out, &daemon.state, &wanted().collect());
         }
         let via = via!(self, now, out);
+        if core::mem::take(&mut via.daemon.waiting_takes.release_ended) {
+            quorum.leases.hasten_heartbeat(now);
+        }
         quorum.offer(via);
         if quorum.choose_rules(via, self.recovery.is_moving_addresses()) {
             via.daemon.reconciler.reset();
             // Tools that wait for a move by lease get their answer.
             via.daemon.end_late_moves(now, via.out);
+            via.daemon.poll_takes(now, via.out, &quorum.releases);
+            via.daemon.poll_leaders_requests(now, via.out);
             quorum.input(via, Input::Wake);
             return quorum.look_for_silent(via);
         }
@@ -281,6 +291,10 @@ impl Ctdb {
         }
         quorum.input(via, Input::Wake);
         quorum.attend_addresses(via);
+        // Thousands may wait, so not at each input.
+        if !waits {
+            via.daemon.poll_takes(now, via.out, &quorum.releases);
+        }
         let daemon = &mut *via.daemon;
         for address in
             daemon.reconciler.dropped.poll(now).into_iter().filter(|one| quorum.leases.serves(*one))
@@ -330,8 +344,13 @@ impl Quorum {
     }
 
     /// What such a node says.
-    fn heard(&mut self, via: &mut Access<'_>, from: Pnn, said: Envelope) {
+    fn heard(&mut self, via: &mut Access<'_>, from: Pnn, said: Envelope, releasing: Releasing) {
         let says = matches!(said.message, Message::Heartbeat { .. });
+        if says && let Some(timing) = via.daemon.rules.timing() {
+            let known = self.leases.report_of(said.from);
+            self.releases.record(via.now, from, &said.message, releasing, known, timing.lease);
+            via.daemon.poll_takes(via.now, via.out, &self.releases);
+        }
         self.input(via, Input::Heard(said.from, said.message));
         // What it has is what the tools are told.
         if let Some(report) = self.leases.report_of(said.from).filter(|_| says) {
@@ -407,6 +426,7 @@ impl Quorum {
     fn attend_addresses(&mut self, via: &mut Access<'_>) {
         while let Some(address) = via.daemon.reconciler.next_dirty() {
             let heard = via.daemon.attend(via.now, via.out, address);
+            via.daemon.poll_take(via.now, via.out, &self.releases, address);
             if let Some(input) = heard.filter(|input| self.leases.is_relevant(input)) {
                 self.input(via, input);
             }

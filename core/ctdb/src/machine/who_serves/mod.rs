@@ -11,6 +11,8 @@ pub(super) mod majority;
 pub(super) mod on_this_host;
 pub(super) mod placement;
 pub(super) mod reallocation;
+pub(super) mod releases;
 pub(super) mod reports;
 pub(super) mod serve;
+pub(super) mod waiting_takes;
 pub(super) mod which_rules;

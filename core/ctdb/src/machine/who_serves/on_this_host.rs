@@ -15,7 +15,6 @@ use standin_leases::message::Lists;
 use standin_leases::ranks::Rank;
 
 use super::super::super::context::{Cx, cx};
-use super::super::super::control_answers::Answer;
 use super::super::super::events::{Ended, Event, Wanted};
 use super::super::super::jobs::Purpose;
 use super::super::super::notice::{AddressFault, Notice};
@@ -59,6 +58,7 @@ impl Daemon {
             while let Some(told) = self.events.cancel_take(&mut cx!(self, now, out), address) {
                 self.ended.push_back(told);
             }
+            self.cancel_waiting_take(address);
             if places.is_empty() {
                 self.has_left(now, out, address);
                 return Some(Input::TakenOff(address));
@@ -130,22 +130,25 @@ impl Daemon {
 
     /// The kernel has an address that is to be here.
     fn has_come(&mut self, now: Instant, out: Out<'_>, address: IpAddr, to: &Placed) {
-        let (me, after) = (self.state.own(), After::Told(address));
-        let told = match self.addresses.arrived(&mut cx!(self, now, out), me, address, &to.interface) {
-            Arrived::Known => return,
+        let me = self.state.own();
+        match self.addresses.arrived(&mut cx!(self, now, out), me, address, &to.interface) {
+            Arrived::Known => {}
             Arrived::New => {
                 self.say_taken(out, address, &to.interface);
-                self.answer_takes(out, address, &Answer::OK);
-                self.placement.has_come(address);
-                Wanted::telling(Event::TakeIp, &[&to.interface], address, to.prefix, after)
+                self.await_release(now, out, address);
             }
             Arrived::From(from) => {
                 out.notice(Notice::Updated { address, to: to.interface.as_str().into() });
-                Wanted::telling(Event::UpdateIp, &[&from, &to.interface], address, to.prefix, after)
+                // A `takeip` that still waits will name the new interface.
+                if !self.waiting_takes.contains(address) {
+                    let after = After::Told(address);
+                    let told =
+                        Wanted::telling(Event::UpdateIp, &[&from, &to.interface], address, to.prefix, after);
+                    // A script that is not told has lost nothing: the address is as it is.
+                    let _ = self.want(now, out, told);
+                }
             }
-        };
-        // A script that is not told has lost nothing: the address is as it is.
-        let _ = self.want(now, out, told);
+        }
     }
 
     /// The kernel no longer has an address that was to go.
@@ -159,7 +162,14 @@ impl Daemon {
     }
 
     /// Scripts have heard of an address that has come. If one failed another node may do better.
-    pub(in super::super) fn scripts_told(&mut self, now: Instant, address: IpAddr, ended: Ended) {
+    pub(in super::super) fn scripts_told(
+        &mut self,
+        now: Instant,
+        out: Out<'_>,
+        address: IpAddr,
+        ended: Ended,
+    ) {
+        self.answer_moves(out, address, ended);
         if ended == Ended::Ok {
             self.reconciler.accept(address, true);
         } else if ended == Ended::Failed && self.rules.leased(address) == Some(true) {

@@ -74,7 +74,7 @@ impl Daemon {
         }
     }
 
-    /// An operator wants an address here: the leader moves it, and `asker` is told when it has come.
+    /// An operator wants an address here: the leader moves it, and `asker` is told when its `takeip` has ended.
     pub(in super::super) fn move_here(
         &mut self,
         now: Instant,
@@ -170,9 +170,9 @@ impl Placement {
         }
     }
 
-    /// An address has come: its move is over.
-    pub(in super::super) fn has_come(&mut self, address: IpAddr) {
-        self.since.remove(&address);
+    /// An address has come, so its move is over. Returns when an operator asked for it, if one did.
+    pub(in super::super) fn has_come(&mut self, address: IpAddr) -> Option<Instant> {
+        self.since.remove(&address)
     }
 
     /// Forgets what operators have moved here and is not `kept`.

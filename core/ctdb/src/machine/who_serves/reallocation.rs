@@ -3,6 +3,9 @@
 //! Scripts set up routes at that event, but some also disturb clients at each one. So it needs another placement than the last
 //! one had, or an address that has come here anew. It gives way to any event but `monitor`, so a slow script holds up no move
 //! and no recovery.
+//!
+//! The leader asks for the event too, and commands such as `ctdb disable` return when all nodes have answered. Leases move
+//! addresses independently of that request, so the event is held back until the moves are over.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -11,9 +14,11 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 
 use super::super::super::events::{Ended, Event, Wanted};
+use super::super::super::pending_requests::Asker;
 use super::super::super::types::{Pnn, RunState};
 use super::super::event_start::After;
 use super::super::{Daemon, Out};
+use super::give_up::WAITING_MAX;
 
 /// A batch is over when no address has changed its holder for this long.
 const SETTLED: Duration = Duration::from_millis(200);
@@ -40,6 +45,17 @@ pub(in super::super) struct Reallocation {
     /// An event is needed although the holders may be the same.
     is_owed: bool,
     next_comparison: Instant,
+    /// The leader's requests that are held back, oldest first.
+    #[cfg_attr(feature = "serde", serde(default))]
+    requests: Vec<Request>,
+}
+
+/// A leader's request for the event.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Request {
+    asker: Option<Asker>,
+    at: Instant,
 }
 
 impl Reallocation {
@@ -106,7 +122,10 @@ impl Daemon {
         }
         self.reallocation.next_comparison = now + COMPARE_EVERY;
         self.reallocation.observe(now, self.holders());
+        self.poll_leaders_requests(now, out);
         if self.state.runstate == RunState::Running
+            && self.waiting_takes.is_empty()
+            && self.reallocation.requests.is_empty()
             && self.events.only_monitors()
             && self.reallocation.is_due(now)
         {
@@ -116,13 +135,43 @@ impl Daemon {
         }
     }
 
-    /// The leader has asked for the event. That serves for the moves so far, unless some are under way.
-    pub(in super::super) fn reallocated_by_leader(&mut self, now: Instant) {
+    /// IPREALLOCATED; answered when the event has ended.
+    pub(in super::super) fn reallocation_asked(&mut self, now: Instant, out: Out<'_>, asker: Option<Asker>) {
+        if self.holds_requests_back() && self.reallocation.requests.len() < WAITING_MAX {
+            self.reallocation.requests.push(Request { asker, at: now });
+        } else {
+            self.reallocate_for_leader(now, out, asker);
+        }
+    }
+
+    /// Whether addresses may arrive here by leases.
+    fn holds_requests_back(&self) -> bool {
+        self.rules.lease().is_some_and(|lease| lease.is_held) && self.state.runstate == RunState::Running
+    }
+
+    /// Runs the event for each request that need not be held back any longer.
+    pub(in super::super) fn poll_leaders_requests(&mut self, now: Instant, out: Out<'_>) {
+        // That is a third of a takeover run's time. The leader would blame this node for another's slow script.
+        let limit = self.config.tunables.takeover_timeout();
+        while let Some(&Request { asker, at }) = self.reallocation.requests.first() {
+            let is_moving =
+                now.since(at.max(self.reallocation.since)) < SETTLED || !self.waiting_takes.is_empty();
+            if is_moving && now.since(at) < limit && self.holds_requests_back() {
+                return;
+            }
+            self.reallocation.requests.remove(0);
+            self.reallocate_for_leader(now, out, asker);
+        }
+    }
+
+    /// The leader's event serves for the moves so far, unless some are under way.
+    fn reallocate_for_leader(&mut self, now: Instant, out: Out<'_>, asker: Option<Asker>) {
         if self.rules.are_leases() {
             self.reallocation.observe(now, self.holders());
             if !self.reallocation.has_lost_an_address() {
                 self.reallocation.report();
             }
         }
+        self.run_event(now, out, Event::IpReallocated, After::Reallocated(asker));
     }
 }

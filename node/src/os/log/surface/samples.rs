@@ -107,7 +107,8 @@ enums! {
         HeartbeatsMissing { pnn, at }, ClockApart { pnn, millionths }, VotersEven { nodes },
         VotersInSteps { changes }, ServedByLeases { at }, ServedElsewhere { at }, NodesWait { at },
         NodesNotKept { error }, LeftCluster, LeasesOff { without }, LeasesOn, HandingOver { held, ban },
-        LockHangs { lock }, QuorumOff { seconds }, ObsoleteVersion { at };
+        LockHangs { lock }, QuorumOff { seconds }, ObsoleteVersion { at }, TakeipQueued { address },
+        ReleaseipOverdue { address, pnn, limit };
     ctdb::notice::AddRefused => Duplicate, NoInterface, Malformed, TooMany, NodesOwn;
     ctdb::notice::AddressFault => Missing, Foreign, Unassigned, Abandoned, Outdated;
     ctdb::notice::BanCause => Told(what), Conflict, ElectionLock, RecoveryLock;
