@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use crate::cli::manual;
 use crate::cluster::Profile;
+use crate::ctdb::records;
 use crate::ctdb::settings::ctdb_version;
 use crate::ctdb::start::{self, StartOptions};
 use crate::gossip::state_file::StateFile;
@@ -13,7 +14,7 @@ use crate::net::fence::{self, Fence, LeaseOptions};
 use crate::net::guard;
 use crate::os::instance::{self, Instance};
 use crate::os::log::{self, Form};
-use crate::os::startup_error::{StartupError, system};
+use crate::os::startup_error::{StartupError, Status, system};
 use crate::os::{daemon, launcher, process_one};
 use crate::runtime::metrics::{ListenAddress, parse_address};
 use crate::runtime::streams::fd_limit;
@@ -136,6 +137,11 @@ struct Arguments {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1_048_576), help_heading = CTDB)]
     database_mib: u32,
 
+    /// Start although the event script 49.winbind, 50.samba or 60.nfs is enabled, and drop what its service stores in
+    /// CTDB's databases; for hosts that serve only NFSv4. STANDIN_WITHOUT_RECORDS=1 does the same
+    #[arg(long, conflicts_with_all = ["gossip", "config", "instance"], help_heading = CTDB)]
+    without_records: bool,
+
     /// Serve Prometheus metrics at this port of loopback and the node's address, such as `4380`, or at exactly this
     /// address. See docs/reference/metrics.md
     #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = parse_address, help_heading = CTDB)]
@@ -222,6 +228,7 @@ fn begin() -> Result<u8, StartupError> {
         strict: arguments.strict,
         version: arguments.ctdb_version,
         recover_databases: arguments.recover_databases.then_some((arguments.database_mib as usize) << 20),
+        without_records: arguments.without_records || is_set(records::VARIABLE)?,
         metrics: arguments.metrics,
     };
     let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
@@ -239,6 +246,19 @@ fn begin() -> Result<u8, StartupError> {
         }
         error
     })
+}
+
+/// Whether the variable that stands for a flag is 1.
+fn is_set(variable: &str) -> Result<bool, StartupError> {
+    let value = std::env::var_os(variable).unwrap_or_default();
+    match value.to_str() {
+        Some("1") => Ok(true),
+        Some("" | "0") => Ok(false),
+        _ => {
+            let what = format!("{variable}: `{}` is not valid (expected 1 or 0)", value.display());
+            Err(StartupError { status: Status::Usage, what })
+        }
+    }
 }
 
 /// Whether we are called by the name of the stock daemon.

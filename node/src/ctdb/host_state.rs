@@ -1,5 +1,5 @@
 //! What a host knows beside the machine, for `standin status` on any host: other devices that answer for its addresses,
-//! and a cluster lock that hangs.
+//! a cluster lock that hangs, and scripts whose records are dropped.
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -9,6 +9,7 @@ use standin_core::host::FileError;
 use standin_ctdb::{HOST_STATE, MOVES_OF};
 
 use super::moves;
+use super::records::LateScripts;
 use crate::net::{Net, OtherHolder};
 use crate::os::mutex::lock;
 use crate::runtime::jobs::HostAnswers;
@@ -21,6 +22,9 @@ struct HostState {
     /// The cluster lock, while an attempt to take it hangs.
     #[serde(skip_serializing_if = "Option::is_none")]
     hanging_lock: Option<String>,
+    /// Enabled scripts whose services keep records in databases.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    scripts_with_records: Vec<String>,
 }
 
 /// Answers the machine's questions about this host.
@@ -30,6 +34,7 @@ pub(super) struct HostFiles {
     /// The record of moves.
     pub(super) moves: PathBuf,
     pub(super) hanging_lock: HangingLock,
+    pub(super) late_scripts: LateScripts,
 }
 
 /// The cluster lock's name, while an attempt to take it hangs.
@@ -40,7 +45,8 @@ impl HostAnswers for HostFiles {
         if name == HOST_STATE {
             let other_holders = self.net.as_ref().map(Net::other_holders).unwrap_or_default();
             let hanging_lock = lock(&self.hanging_lock).clone();
-            let state = HostState { other_holders, hanging_lock };
+            let scripts_with_records = lock(&self.late_scripts).clone();
+            let state = HostState { other_holders, hanging_lock, scripts_with_records };
             return Some(serde_json::to_vec(&state).map_err(|_| FileError::Missing));
         }
         name.strip_prefix(MOVES_OF).map(|address| moves::of(&self.moves, address))

@@ -8,6 +8,7 @@ mod metrics;
 pub mod moves;
 pub mod paths;
 mod plain_words;
+pub(crate) mod records;
 mod service_state;
 pub mod settings;
 pub mod start;
@@ -88,6 +89,8 @@ pub struct CtdbHostOps {
     orders: UnboundedSender<HostEvent<Ctdb>>,
     /// For `standin status`.
     hanging_lock: host_state::HangingLock,
+    /// Unless `--without-records` permits such scripts.
+    records: Option<records::Watch>,
 }
 
 impl CtdbHostOps {
@@ -126,6 +129,7 @@ impl CtdbHostOps {
             net,
             orders,
             hanging_lock: host_state::HangingLock::default(),
+            records: None,
         }
     }
 
@@ -179,6 +183,9 @@ impl HostOps<Ctdb> for CtdbHostOps {
     }
 
     fn counts(&mut self, job: JobId, done: &Done) -> bool {
+        if let (Some(records), Done::Scripts(Ok(scripts))) = (&mut self.records, done) {
+            records.listed(scripts);
+        }
         self.jobs.counts(job, done)
     }
 

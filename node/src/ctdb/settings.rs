@@ -12,11 +12,12 @@ use standin_ctdb::files::ctdb_conf::{self, CtdbConf, LogLevel, LogLocation, Sysl
 use standin_ctdb::files::{script_options, tunables};
 use standin_ctdb::wire::DebugLevel;
 
-use super::log_level;
 use super::paths::Paths;
+use super::start::StartOptions;
 use super::startup_checks::{self, each_line};
+use super::{log_level, records};
 use crate::runtime::jobs::files;
-use crate::runtime::jobs::scripts::{Setting, is_enabled};
+use crate::runtime::jobs::scripts::Setting;
 
 pub use crate::os::services::service_port;
 
@@ -49,18 +50,10 @@ pub fn look(paths: &Paths) -> Result<(), String> {
 /// nodes file has to be there.
 ///
 /// # Errors
-/// Everything that keeps a daemon from starting, a line each: `file:line:column: what (expected …)`.
-pub fn read(paths: &Paths, strict: bool) -> Result<Settings, String> {
-    read_at_start(paths, strict, None).map_err(|(what, _)| what)
-}
-
-/// [`read`]; with what is wrong, whether that is only this host's address, which may come later. Without a
-/// `version` it is the neighbours'.
-pub(super) fn read_at_start(
-    paths: &Paths,
-    strict: bool,
-    version: Option<u32>,
-) -> Result<Settings, (String, bool)> {
+/// Everything that keeps a daemon from starting, a line each: `file:line:column: what (expected …)`. With it,
+/// whether that is only this host's address, which may come later.
+pub(super) fn read_at_start(paths: &Paths, options: &StartOptions) -> Result<Settings, (String, bool)> {
+    let &StartOptions { strict, version, without_records, .. } = options;
     let refused = |what| (what, false);
     let mut config = below_base(paths);
     let below = |name: &str| text_of(&paths.base.join(name));
@@ -118,6 +111,9 @@ pub(super) fn read_at_start(
         Ok(passed_over) => warnings.extend(passed_over),
         Err(what) => wrong.push(what),
     }
+    if !without_records {
+        wrong.extend(records::check(Path::new(&*config.events)).err());
+    }
     wrong.extend(startup_checks::sockets(paths).err());
     // Whether an address is taken matters where everything else is right.
     let nodes = match nodes {
@@ -127,7 +123,6 @@ pub(super) fn read_at_start(
     let own_address = startup_checks::own_address(paths, &config, &nodes, &text)?;
 
     warnings.extend(paths.hidden_from_tool());
-    warnings.extend(scripts_that_need_databases(Path::new(&*config.events)));
     let level = conf.script_log_level.map_or(DebugLevel::ERROR, |LogLevel(level)| DebugLevel(level.into()));
     let scripts = Setting {
         environment: environment(paths, conf.log_location.as_ref(), config.debug_level),
@@ -224,22 +219,6 @@ fn samba_version() -> Result<Option<u32>, String> {
         )
     };
     number.map(Some).ok_or_else(wrong)
-}
-
-/// Enabled scripts of services that keep their state in CTDB's databases, a line each.
-fn scripts_that_need_databases(events: &Path) -> Vec<String> {
-    let services = [
-        ("49.winbind.script", "Winbind"),
-        ("50.samba.script", "clustered Samba"),
-        ("60.nfs.script", "lock recovery of NFSv3 (statd-callout)"),
-    ];
-    let enabled = |script: &Path| script.metadata().is_ok_and(|found| is_enabled(&found));
-    let told = |(script, service)| {
-        let script = events.join(script);
-        let what = format!("{}: {service} needs databases, and this node keeps none", script.display());
-        enabled(&script).then_some(what)
-    };
-    services.into_iter().filter_map(told).collect()
 }
 
 /// Scripts that are named have to be there and to be executable, as with ctdbd: else the first hang

@@ -27,6 +27,7 @@ use super::fencing::Chosen;
 use super::host_state::{HangingLock, HostFiles};
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
+use super::records::{LateScripts, Watch};
 use super::settings::{self, Settings};
 use super::{CtdbHostOps, eventd, log_level, startup_checks};
 use crate::clock::Clock;
@@ -62,6 +63,8 @@ pub struct StartOptions {
     pub version: Option<u32>,
     /// Whether it recovers databases, of so many bytes each at most.
     pub recover_databases: Option<usize>,
+    /// Whether it starts beside scripts whose services keep records in databases.
+    pub without_records: bool,
     /// Where its metrics are.
     pub metrics: Option<ListenAddress>,
 }
@@ -120,7 +123,7 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     let background = !options.foreground;
     settings::look(&paths).map_err(StartupError::config)?;
     let mut pid_file = PidFile::take_at_start(&paths.pid_file)?;
-    let settings = with_own_address(|| settings::read_at_start(&paths, options.strict, options.version));
+    let settings = with_own_address(|| settings::read_at_start(&paths, options));
     let Settings { mut config, own_address, log, mut scripts, realtime, warnings } = settings?;
     if let Some(LeaseOptions { timing, .. }) = &mut quorum {
         *timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
@@ -179,7 +182,7 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     let watched = (guard, fence, log_control);
     let metrics = Metrics::default();
     metrics.listen(options.metrics, [own_address]);
-    let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics));
+    let status = daemon::in_runtime(run(paths, config, scripts, watched, metrics, options));
     drop(owner);
     drop(pid_file);
     status
@@ -214,6 +217,7 @@ async fn run(
     setting: Setting,
     (guard, fence, log_control): (Option<Guard>, Option<Chosen>, LevelControl),
     metrics: Metrics,
+    options: &StartOptions,
 ) -> Result<u8, StartupError> {
     let clock = if config.quorum.is_some() { Clock::start_steady() } else { Clock::start() };
     let (tell, news) = unbounded_channel::<HostEvent<Ctdb>>();
@@ -230,6 +234,8 @@ async fn run(
     crate::runtime::file_checks::keep_blocking_thread().map_err(system("cannot start a thread"))?;
     let events = SocketFile::open(&paths.event_socket).map_err(system("cannot open the event socket"))?;
     let directory = PathBuf::from(config.events.as_ref());
+    let late_scripts = LateScripts::default();
+    let records = (!options.without_records).then(|| Watch::new(directory.clone(), late_scripts.clone()));
     tokio::task::spawn_local(eventd::serve(events, scripts.clone(), directory));
     // Asking the neighbours is nothing that ctdbd does.
     let watched = net.clone().filter(|_| config.fixes != Fixes::NONE);
@@ -238,8 +244,12 @@ async fn run(
     let moves_file = moves::file_of(&paths.socket);
     let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;
     let hanging_lock = HangingLock::default();
-    let host =
-        Arc::new(HostFiles { net: net.clone(), moves: moves_file, hanging_lock: hanging_lock.clone() });
+    let host = Arc::new(HostFiles {
+        net: net.clone(),
+        moves: moves_file,
+        hanging_lock: hanging_lock.clone(),
+        late_scripts,
+    });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
     let has_kernel_fence = config.quorum.is_some_and(|timing| timing.has_kernel_fence());
     let kernel_fence = tools.net.clone().filter(|_| has_kernel_fence).map(|net| Lifetimes::new(net, clock));
@@ -251,6 +261,7 @@ async fn run(
         kernel_fence,
         fencing,
         hanging_lock,
+        records,
         ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
     };
     let machine = Ctdb::new(config, daemon::seed());

@@ -14,6 +14,8 @@ pub struct StartupError {
 /// What a process exits with that does not start (`sysexits.h`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Status {
+    /// The command line, or a variable that stands for a flag, is invalid.
+    Usage = 64,
     /// The system refuses what a daemon needs.
     System = 71,
     /// A capability is missing.

@@ -54,13 +54,18 @@ impl Host {
         self.0.join("services").join(service).join("restarted").exists()
     }
 
-    /// Runs a copy of a script whose paths lead into this directory. Returns whether it succeeds, and its standard error.
-    fn run(&self, script: &str, argument: &str, variables: &[(&str, &str)]) -> (bool, String) {
+    /// Makes a copy of a script whose paths lead into this directory.
+    fn copy(&self, script: &str, to: &str) {
         let mut text = fs::read_to_string(xtask::root().join("xtask/package").join(script)).unwrap();
         for path in ["/etc/", "/run/", "/proc/", "/usr/lib/", "/var/lib/standin$"] {
             text = text.replace(path, &format!(".{path}"));
         }
-        self.put(script, &text.replace("PATH=", "PATH=./bin:"));
+        self.put(to, &text.replace("PATH=", "PATH=./bin:"));
+    }
+
+    /// Runs such a copy. Returns whether it succeeds, and its standard error.
+    fn run(&self, script: &str, argument: &str, variables: &[(&str, &str)]) -> (bool, String) {
+        self.copy(script, script);
         let mut shell = Command::new("sh");
         shell.args([script, argument]).envs(variables.iter().copied()).current_dir(&self.0);
         let output = shell.output().unwrap();
@@ -81,6 +86,7 @@ impl Host {
     /// The steps after unpacking, which must always succeed. Returns their standard error.
     #[track_caller]
     fn finish(&self, step: &str) -> String {
+        self.copy("preinst", "usr/lib/standin/preinst");
         let (succeeds, said) = self.run("lifecycle", step, &[]);
         assert!(succeeds, "{said}");
         said
@@ -297,4 +303,74 @@ fn other_users_cannot_read_the_configuration() {
     for (path, _, after) in files {
         assert_eq!(host.mode(path), after, "{path}");
     }
+}
+
+/// A host on which `standin-ctdb` is enabled, and has this event script.
+fn ctdb_host(name: &str, script: &str, mode: u32) -> Host {
+    let host = Host::new(name);
+    host.put("services/standin-ctdb/enabled", "").put(script, "");
+    fs::set_permissions(host.place(script), Permissions::from_mode(mode)).unwrap();
+    host
+}
+
+const NFS_SCRIPT: &str = "etc/ctdb/events/legacy/60.nfs.script";
+const CTDB_DEFAULTS: &str = "etc/default/standin-ctdb";
+
+#[test]
+fn an_enabled_script_with_records_is_refused_only_in_ctdb_mode() {
+    for name in ["49.winbind", "50.samba", "60.nfs"] {
+        let script = format!("etc/ctdb/events/legacy/{name}.script");
+        ctdb_host("records", &script, 0o655).assert_accepted();
+        let host = ctdb_host("records", &script, 0o755);
+        host.assert_refused(&format!("{name}.script is enabled"));
+        // Samba beside ctdbd.
+        host.remove("services/standin-ctdb/enabled");
+        host.assert_accepted();
+    }
+    ctdb_host("records", "etc/ctdb/events/legacy/06.nfs.script", 0o755).assert_accepted();
+}
+
+#[test]
+fn a_script_with_records_is_found_behind_a_link_and_in_another_base() {
+    let host = ctdb_host("records-elsewhere", "stock/60.nfs.script", 0o755);
+    symlink(host.place("stock/60.nfs.script"), host.place("other/events/legacy/75.files.script")).unwrap();
+    host.assert_accepted();
+    for line in ["OPTIONS=\"--quorum --base other\"", "OPTIONS=--base=other", "CTDB_BASE='other'"] {
+        host.put(CTDB_DEFAULTS, line).assert_refused("75.files.script is enabled");
+    }
+}
+
+#[test]
+fn the_variable_or_the_flag_permits_a_script_with_records() {
+    let host = ctdb_host("records-permitted", NFS_SCRIPT, 0o755);
+    for text in
+        ["STANDIN_WITHOUT_RECORDS=1", " STANDIN_WITHOUT_RECORDS=\"1\"\r\n", "OPTIONS='--without-records'"]
+    {
+        host.put(CTDB_DEFAULTS, text).assert_accepted();
+    }
+    for text in ["# STANDIN_WITHOUT_RECORDS=1", "STANDIN_WITHOUT_RECORDS=1\nSTANDIN_WITHOUT_RECORDS=0"] {
+        host.put(CTDB_DEFAULTS, text).assert_refused("60.nfs.script is enabled");
+    }
+}
+
+#[test]
+fn the_printed_command_permits_a_script_with_records() {
+    let host = ctdb_host("records-command", NFS_SCRIPT, 0o755);
+    let (_, said) = host.put(CTDB_DEFAULTS, "OPTIONS=--quorum").run("preinst", "upgrade", &[]);
+    let command = said.lines().find(|line| line.contains("sudo tee")).unwrap().replace("sudo ", "");
+    assert!(
+        Command::new("sh").args(["-c", &command]).current_dir(&host.0).output().unwrap().status.success()
+    );
+    host.assert_accepted();
+}
+
+#[test]
+fn a_forced_upgrade_does_not_restart_a_daemon_beside_a_script_with_records() {
+    let host = ctdb_host("records-forced", NFS_SCRIPT, 0o755);
+    host.put("services/standin-ctdb/running", "");
+    assert!(host.finish("upgraded").contains("60.nfs.script is enabled"));
+    assert!(!host.has_restarted("standin-ctdb"));
+
+    host.put(CTDB_DEFAULTS, "STANDIN_WITHOUT_RECORDS=1").finish("upgraded");
+    assert!(host.has_restarted("standin-ctdb"));
 }

@@ -236,17 +236,15 @@ fn nodes_are_listed_where_ctdb_conf_says() {
 }
 
 #[test]
-fn what_is_odd_or_needs_databases_is_logged_at_the_start() {
+fn what_is_odd_is_logged_at_the_start_and_databases_are_refused() {
     on_loopback(TestDir::alone, |dir| {
         dir.write("nodes", "127.0.0.1\n127.0.0.2\n# room 3\n");
         dir.write("home_nodes", "192.168.100.1 1\n192.168.100.2 5\n");
-        dir.script("events/legacy/60.nfs.script", "exit 0");
         let _daemon = dir.start();
         let log = dir.log();
         for said in [
             "nodes:3:1: `# room 3` is not a comment but a deleted node",
             "home_nodes:2:15: there is no node 5 (expected an address and the number of its node, 0 to 2)",
-            "60.nfs.script: lock recovery of NFSv3 (statd-callout) needs databases, and this node keeps none",
         ] {
             assert!(log.contains(said), "{said}: {log}");
         }

@@ -6,6 +6,7 @@ mod event_scripts;
 mod guard_process;
 mod invalid_files;
 mod node_port;
+mod records;
 mod second_daemon;
 mod signals;
 mod syslog;

@@ -35,6 +35,20 @@ struct NodeReplies {
 struct HostState {
     other_holders: Vec<OtherHolder>,
     hanging_lock: Option<String>,
+    scripts_with_records: Vec<String>,
+}
+
+impl HostState {
+    /// What is wrong with the host, although its `monitor` event may succeed.
+    fn fault(&self) -> Option<String> {
+        if let Some(lock) = &self.hanging_lock {
+            return Some(format!("the cluster lock {lock} does not answer"));
+        }
+        let script = self.scripts_with_records.first()?;
+        Some(format!(
+            "the script {script} needs databases, which standind lacks, and prevents its next start"
+        ))
+    }
 }
 
 /// The number of the node on this host.
@@ -110,13 +124,12 @@ impl NodeReplies {
         let (report, has) = (self.report.as_ref(), |flag| self.flags.contains(flag));
         let drained = Problem::Drained { seconds_left: report.and_then(|report| report.drained_for) };
         let running = self.running;
-        let lock =
-            self.host.hanging_lock.as_ref().map(|lock| format!("the cluster lock {lock} does not answer"));
+        let fault = self.host.fault();
         let possible = [
             (!running, Problem::Starting),
             (
-                running && has(NodeFlags::UNHEALTHY) || lock.is_some(),
-                Problem::Unhealthy { reason: lock.or_else(|| report.and_then(why_unhealthy)) },
+                running && has(NodeFlags::UNHEALTHY) || fault.is_some(),
+                Problem::Unhealthy { reason: fault.or_else(|| report.and_then(why_unhealthy)) },
             ),
             (has(NodeFlags::PERMANENTLY_DISABLED), drained),
             (running && has(NodeFlags::STOPPED), Problem::Stopped),
