@@ -135,7 +135,7 @@ impl Sockets for Kernel {
         Ok(match listener {
             Listener::Tcp(listener) => {
                 let (stream, from) = listener.accept().await?;
-                (Socket::Tcp(stream).into_stream(None), Endpoint::Tcp(from))
+                (Socket::Tcp(stream).into_stream(None), endpoint(from))
             }
             Listener::Unix(listener) => {
                 let stream = listener.accept().await?;
@@ -159,6 +159,12 @@ impl Sockets for Kernel {
     }
 }
 
+/// A listener on `::` also accepts IPv4 connections, whose addresses the kernel reports as `::ffff:…`. Machines see them as IPv4.
+fn endpoint(mut address: SocketAddr) -> Endpoint {
+    address.set_ip(address.ip().to_canonical());
+    Endpoint::Tcp(address)
+}
+
 fn tcp_socket(for_address: IpAddr) -> io::Result<TcpSocket> {
     if for_address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
 }
@@ -175,9 +181,7 @@ impl Connected for Plain {
 
     fn local(&self) -> Endpoint {
         match &self.socket {
-            Socket::Tcp(stream) => {
-                stream.local_addr().map_or_else(|_| Endpoint::Unix("".into()), Endpoint::Tcp)
-            }
+            Socket::Tcp(stream) => stream.local_addr().map_or_else(|_| Endpoint::Unix("".into()), endpoint),
             Socket::Unix(stream) => {
                 let address = stream.local_addr().ok();
                 let path = address.as_ref().and_then(|address| address.as_pathname()?.to_str());
@@ -303,6 +307,20 @@ mod tests {
         assert!(asked(None).0);
         assert_eq!(asked(Some(Duration::from_secs(30))), (true, 30, 10));
         assert_eq!(asked(Some(Duration::from_millis(200))), (true, 1, 1), "the kernel counts seconds");
+    }
+
+    #[tokio::test]
+    async fn an_ipv6_listener_reports_both_ends_of_an_ipv4_connection_as_ipv4() {
+        let mapped = Endpoint::Tcp("[::ffff:127.0.0.1]:0".parse().unwrap());
+        let (mut listener, at) = Kernel::listen(&mapped).unwrap();
+        let Endpoint::Tcp(at) = at else { unreachable!("we listen on TCP") };
+        let server = SocketAddr::from(([127, 0, 0, 1], at.port()));
+
+        let client = Kernel::dial(None, server).await.unwrap();
+        let (stream, from) = Kernel::accept(&mut listener).await.unwrap();
+
+        assert_eq!(from, client.plain().local());
+        assert_eq!(stream.plain().local(), Endpoint::Tcp(server));
     }
 
     #[tokio::test]
