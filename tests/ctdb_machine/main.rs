@@ -6,6 +6,7 @@ mod daemon_info;
 mod database_recovery;
 mod invalid_requests;
 mod ipalloc;
+mod leases_by_default;
 mod nodes_files;
 mod obsolete_peers;
 mod recorded_packets;

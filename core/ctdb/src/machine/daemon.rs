@@ -52,6 +52,9 @@ pub(super) struct Daemon {
     pub(super) config: Config,
     pub(super) state: State,
     pub(super) boot: Boot,
+    /// The `startup` event is next, as soon as it may run.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) awaits_startup: bool,
     pub(super) links: Links,
     pub(super) keepalive: Keepalive,
     pub(super) requests: Requests,

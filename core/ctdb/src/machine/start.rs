@@ -168,9 +168,8 @@ impl Daemon {
         self.timers.set(Wake::Keepalive, now + Keepalive::interval(&self.config));
         self.timers
             .set(Wake::Tickles, now + self.config.tunables.tickle_update_interval().max(STARTUP_EVERY));
-        // By leases a node serves before the first recovery: no database of ours has to wait for it.
-        let waits = if self.rules.are_leases() { Duration::ZERO } else { STARTUP_EVERY };
-        self.timers.set(Wake::Startup, now + waits);
+        self.awaits_startup = true;
+        self.timers.set(Wake::Startup, now + STARTUP_EVERY);
         self.timers.set(Wake::Round, now);
     }
 
@@ -184,11 +183,19 @@ impl Daemon {
             && self.state.recovery_mode == RecoveryMode::Normal
             && rested
             && self.state.runstate >= RunState::Startup;
-        if ready || self.rules.are_leases() {
-            self.run_event(now, out, Event::Startup, After::Startup);
+        if ready {
+            self.start_up(now, out);
         } else {
+            self.awaits_startup = true;
             self.timers.set(Wake::Startup, now + STARTUP_EVERY);
         }
+    }
+
+    /// Runs the `startup` event.
+    pub(super) fn start_up(&mut self, now: Instant, out: Out<'_>) {
+        self.awaits_startup = false;
+        self.timers.cancel(Wake::Startup);
+        self.run_event(now, out, Event::Startup, After::Startup);
     }
 
     /// The `startup` event has ended: the node serves from now on, or tries again.

@@ -290,6 +290,7 @@ impl Ctdb {
             via.daemon.placement.failback.poll_startup(now, quorum.leases.all_report(now, has_arrived));
         }
         quorum.input(via, Input::Wake);
+        quorum.start_up_early(via);
         quorum.attend_addresses(via);
         // Thousands may wait, so not at each input.
         if !waits {

@@ -4,6 +4,7 @@
 //! By takeover runs an address comes to this node by [`serve`] and leaves it by [`give_up`]; by leases [`on_this_host`]
 //! does both, and nothing else puts an address on or takes it off. [`majority`] drives [`standin_leases`].
 
+pub(super) mod early_startup;
 pub(super) mod give_up;
 pub(super) mod lease_notices;
 pub(super) mod lease_paths;

@@ -21,7 +21,7 @@ use super::super::super::wire::MessageData;
 use super::super::{Daemon, Out};
 
 /// A node that is connected for so long, speaks, and has not said that it knows leases, does not.
-const SAID_WITHIN: Duration = Duration::from_secs(2);
+pub(super) const SAID_WITHIN: Duration = Duration::from_secs(2);
 
 /// The rules in force, and how things stand by them.
 #[derive(Clone, Debug)]
@@ -177,6 +177,16 @@ impl LeaseWords {
     /// Whether a node has said, since it is connected, that it knows leases.
     pub(in super::super) fn knows_leases(&self, pnn: Pnn) -> bool {
         self.peers.get(&pnn).is_some_and(|peer| peer.word.is_some())
+    }
+
+    /// Whether a connected node uses leases, and knows of no node that lacks them.
+    pub(super) fn uses_leases(&self, pnn: Pnn) -> bool {
+        self.peers.get(&pnn).and_then(|peer| peer.word).is_some_and(|word| !word.mixed && !word.by_ctdb)
+    }
+
+    /// Whether a node lacked leases when it was last connected.
+    pub(super) fn lacks_leases(&self, pnn: Pnn) -> bool {
+        self.peers.get(&pnn).is_some_and(|peer| peer.without)
     }
 
     /// What was noted last of the addresses of a node.
