@@ -32,6 +32,8 @@ pub(super) enum Purpose {
     ReloadTunables,
     /// Where addresses are at home, for a takeover run.
     HomeNodes(Ticket),
+    /// The same file, for the placement by leases.
+    HomeNodesForLeases,
     /// What a failed check printed, for a report of this node.
     Report(Option<Asker>),
     /// What the host knows, as an answer.

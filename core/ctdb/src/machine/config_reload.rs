@@ -322,6 +322,10 @@ impl Daemon {
         assert!(set.is_ok(), "{name} was looked up before");
         if from != value {
             out.notice(Notice::TunableSet { name, from, to: value });
+            if matches!(name, "IPAllocAlgorithm" | "NoIPFailback" | "NoIPTakeover") {
+                self.placement.invalidate();
+                self.refresh_home_nodes(out);
+            }
         }
     }
 }

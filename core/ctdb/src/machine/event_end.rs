@@ -38,6 +38,7 @@ impl Daemon {
             After::Reallocated(asker) => {
                 if event == Event::IpReallocated && ended != Ended::Cancelled {
                     self.reallocation.leaders_event_ended();
+                    self.refresh_home_nodes(out);
                 }
                 self.run_seen();
                 self.reply_all(out, asker, &answer);

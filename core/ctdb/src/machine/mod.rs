@@ -16,6 +16,7 @@
 //! | `start.rs` `shutdown.rs` `config_reload.rs` `capabilities.rs` | start-up events; shutdown and its time limit; reloading files; this node's roles |
 //! | `arp_and_tickle_controls.rs` | gratuitous ARP and tickle lists |
 //! | `requests.rs` `messages.rs` `event_start.rs` `daemon_info.rs` | sending requests, replies and messages; starting events; counters |
+//! | `home_nodes.rs` | the file that says where addresses are at home |
 //! | `daemon.rs` | the daemon's state |
 //! | `inspection.rs` | read-only access for traces and checkers |
 //!
@@ -37,6 +38,7 @@ mod event_end;
 mod event_start;
 mod graceful_stop;
 mod health;
+mod home_nodes;
 mod inspection;
 mod kernel_events;
 mod messages;
@@ -211,6 +213,7 @@ impl Ctdb {
             (Purpose::HomeNodes(ticket), Done::Read(read)) => {
                 self.recovery.homes_read(via!(self, now, out), ticket, read);
             }
+            (Purpose::HomeNodesForLeases, Done::Read(read)) => self.daemon.home_nodes_read(out, read),
             (Purpose::Report(asker), Done::Read(read)) => {
                 let check_output = read.ok().filter(|_| self.daemon.events.failed_check().is_some());
                 let unheard = self.quorum.iter().flat_map(|quorum| quorum.paths.unheard()).collect();

@@ -152,6 +152,7 @@ impl Daemon {
         for peer in self.state.all() {
             self.links.dial(&mut cx!(self, now, out), &self.state, peer);
         }
+        self.refresh_home_nodes(out);
         self.reach(out, RunState::Setup);
         self.run_event(now, out, Event::Setup, After::Setup);
     }

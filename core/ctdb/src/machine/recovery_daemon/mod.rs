@@ -6,7 +6,6 @@
 //! what concerns both is routed here by the machine.
 
 mod database_recovery;
-mod home_nodes;
 mod leader_election;
 mod recovery;
 mod recovery_loop;
@@ -83,7 +82,7 @@ impl RecoveryDaemon {
 
     /// The file that says where addresses are at home was read.
     pub(super) fn homes_read(&mut self, via: &mut Access<'_>, ticket: Ticket, read: FileRead) {
-        self.home_nodes_read(via, read);
+        via.daemon.home_nodes_read(via.out, read);
         let (me, heard) = (via.daemon.state.own(), Heard { status: 0, data: ReplyData::Empty });
         self.round_answer(via, me, ticket, heard);
     }

@@ -16,6 +16,7 @@ use super::super::super::ban_credits::Blame;
 use super::super::super::context::Wake;
 use super::super::super::control_answers::Answer;
 use super::super::super::ipalloc::{self, Algorithm, NodeView, Problem};
+use super::super::super::jobs::Purpose;
 use super::super::super::notice::{Credit, Notice, TakeoverStep};
 use super::super::super::pending_requests::{Gather, Task, Ticket};
 use super::super::super::plant::Plant;
@@ -215,7 +216,7 @@ impl RecoveryDaemon {
                 let mut how = via.asking_for(self.takeover_patience(via));
                 how.flags = ControlFlags::AVAILABLE_ONLY;
                 let mut gather = via.ask_each(&asked, &RequestData::GetPublicIps, how);
-                if self.read_home_nodes(via, how.ticket) {
+                if via.daemon.read_home_nodes(via.out, Purpose::HomeNodes(how.ticket)) {
                     gather.widen();
                 }
                 self.wait_in(run, TakeoverStep::Available, gather);
@@ -275,7 +276,7 @@ impl RecoveryDaemon {
             forced: run.forced.iter().copied().collect(),
             nodes: run.known.iter().zip(&run.available).map(view).collect(),
         };
-        run.plan = ipalloc::allocate_with_homes(&problem, &self.homes(via).0).assignments;
+        run.plan = ipalloc::allocate_with_homes(&problem, &via.daemon.homes().0).assignments;
         self.mind_a_split(via, run);
         for &(address, to) in &run.plan {
             let claims = |(known, pnn): (&PublicIpList, Pnn)| {

@@ -124,10 +124,16 @@ impl Daemon {
         let offers = |(_, report): &&(Member, Report)| report.leased && !report.lists().offers.is_empty();
         self.placement.offering = reports.iter().filter(offers).count();
         self.placement.moved = manual_moves(&reports);
+
+        // A home binds like a manual move: while that node can serve the address, and despite `NoIPFailback`.
+        let mut pinned: BTreeMap<IpAddr, Member> =
+            self.homes().0.into_iter().map(|(address, home)| (address, Member(home))).collect();
+        pinned.extend(&self.placement.moved);
+
         let tunables = &self.config.tunables;
         Policy {
             preferences: &[],
-            manual: &self.placement.moved,
+            manual: &pinned,
             numbers: self.state.nodes.len(),
             number_of: &|node| self.state.find(node).map(member),
             algorithm: Algorithm::from_tunable(tunables.ip_alloc_algorithm()),
@@ -179,6 +185,11 @@ impl Placement {
     pub(in super::super) fn want_only(&mut self, kept: &Addresses) {
         let since = &self.since;
         self.wants.retain(|address| kept.contains(address) || since.contains_key(address));
+    }
+
+    /// A setting that the placement depends on has changed, so the leader has to repeat it.
+    pub(in super::super) const fn invalidate(&mut self) {
+        self.changes += 1;
     }
 
     /// Grows with each change of what is wanted.
