@@ -97,6 +97,22 @@ impl Quorum {
         }
     }
 
+    /// Whether the present voters stay, because too few nodes of the new file run to renew this node's lease. Operators
+    /// reload the file first, and start the new nodes afterwards.
+    ///
+    /// That is safe only if each of their majorities overlaps each majority of the new file, which other nodes may use.
+    fn awaits_new_voters(&self, daemon: &Daemon) -> bool {
+        if !daemon.rules.are_leases() || self.leases.lease_end().is_none() {
+            return false;
+        }
+
+        let wanted: BTreeSet<Member> = voters_of(&daemon.state).collect();
+        let majority = wanted.len() / 2 + 1;
+        let connected = wanted.iter().filter(|voter| daemon.state.is_connected(Pnn(voter.0))).count();
+        let all_stay = self.leases.voters().iter().all(|voter| wanted.contains(voter));
+        connected < majority && all_stay && self.leases.quorum() + majority > wanted.len()
+    }
+
     /// The list of voters is another one.
     fn name(&mut self, state: &State) {
         self.voters = name_of(state, self.leases.voters());
@@ -267,7 +283,8 @@ impl Ctdb {
         }
         let quorum = self.quorum.get_or_insert_with(|| Quorum::new(daemon, now, timing));
         let wanted = || voters_of(&daemon.state);
-        if is_new || !quorum.leases.voters().iter().copied().eq(wanted()) {
+        let has_changed = !quorum.leases.voters().iter().copied().eq(wanted());
+        if is_new || (has_changed && !quorum.awaits_new_voters(daemon)) {
             quorum.follow(now, out, &daemon.state, &wanted().collect());
         }
         let via = via!(self, now, out);
