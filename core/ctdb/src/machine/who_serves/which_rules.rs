@@ -152,6 +152,13 @@ struct Peer {
     clock: ClockRate,
 }
 
+impl Peer {
+    /// Whether the node has been connected for long enough to announce leases, and has not.
+    fn is_silent(&self, now: Instant) -> bool {
+        !self.beats && self.word.is_none() && self.since.is_some_and(|since| now.since(since) >= SAID_WITHIN)
+    }
+}
+
 /// Which nodes know leases.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -256,7 +263,8 @@ impl Daemon {
     }
 
     /// Whether this node goes by CTDB's rules from now on. It does once a majority of the voters knows of a node
-    /// without leases: a node that has merely lost contact never hears that. It does no more once no such node is
+    /// without leases: a node that has merely lost contact never hears that. Without a lease it is enough to be
+    /// connected to such a node, which serves without a majority anyway. It does no more once no such node is
     /// left, and it has a lease, and no address is being moved.
     pub(in super::super) fn goes_by_ctdb(
         &mut self,
@@ -267,10 +275,7 @@ impl Daemon {
         calm: bool,
     ) -> bool {
         for (pnn, peer) in self.lease_words.peers.iter_mut() {
-            let silent = !peer.beats
-                && peer.word.is_none()
-                && peer.since.is_some_and(|since| now.since(since) >= SAID_WITHIN);
-            peer.without |= silent && self.keepalive.has_heard(*pnn);
+            peer.without |= peer.is_silent(now) && self.keepalive.has_heard(*pnn);
         }
         let known = |voter: &Member| Some((Pnn(voter.0), self.lease_words.peers.get(&Pnn(voter.0))?));
         let peers = || voters.iter().filter_map(known);
@@ -285,9 +290,11 @@ impl Daemon {
             Some(_) => peer.word.is_some_and(|word| !word.mixed),
             None => !peer.by_ctdb,
         });
+        let is_beside_ctdbd = peers().any(|(_, peer)| peer.without && peer.is_silent(now));
+        let is_mixed = saying > voters.len() / 2 || (is_beside_ctdbd && !leased);
         match self.rules {
             // Of two, either would lose all with the other.
-            Rules::Leases(Lease { timing, .. }) if voters.len() < 3 || saying > voters.len() / 2 => {
+            Rules::Leases(Lease { timing, .. }) if voters.len() < 3 || is_mixed => {
                 self.rules = Rules::TakeoverRuns { leases: Some(timing) };
                 out.notice(match voters.len() as u32 {
                     nodes @ ..3 => Notice::NoMajorityPossible { nodes },
