@@ -109,6 +109,12 @@ pub struct Config {
     /// Public addresses are served by leases of a majority, with these intervals; none for CTDB's rules.
     #[cfg_attr(feature = "serde", serde(default))]
     pub quorum: Option<Timing>,
+    /// A reload refuses more public addresses than leases support. Otherwise the cluster returns to CTDB's rules.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub requires_leases: bool,
+    /// There are more public addresses or nodes than leases support.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub exceeds_leases: bool,
     /// A bug planted on purpose.
     pub plants: Plants,
     /// A bug planted on purpose in the leases.
@@ -157,6 +163,8 @@ impl Default for Config {
             database_bytes_max: DATABASE_BYTES_MAX,
             fixes: Fixes::ALL,
             quorum: None,
+            requires_leases: false,
+            exceeds_leases: false,
             plants: Plants::default(),
             lease_plants: standin_leases::Plants::default(),
         }

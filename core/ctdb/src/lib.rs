@@ -65,4 +65,4 @@ mod version_rules;
 pub use standin_ctdb_wire::{tunables, types, wire};
 
 pub use self::events::{CHECK_OUTPUT, EVENTS, HOST_STATE, MOVES_OF, has_script_place_address};
-pub use self::machine::{Ctdb, DatabaseView, Order, PublicView, RecordView};
+pub use self::machine::{Ctdb, DatabaseView, NoLeases, Order, PublicView, RecordView};

@@ -202,7 +202,7 @@ impl Daemon {
         let held = !self.as_read.addresses.entries().is_empty();
         let file = match read {
             Ok(text) => {
-                let by_leases = self.config.quorum.is_some();
+                let by_leases = self.config.requires_leases;
                 let parse =
                     if by_leases { PublicAddresses::parse_for_leases } else { PublicAddresses::parse };
                 parse(&text).map_err(FileFault::Wrong)

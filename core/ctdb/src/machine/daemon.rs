@@ -130,6 +130,9 @@ pub(super) struct Daemon {
     pub(super) rules: Rules,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lease_words: LeaseWords,
+    /// The revision of the list of public addresses that was last compared with the limits of leases.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) addresses_checked: u64,
     /// When `ipreallocated` follows moves by leases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) reallocation: Reallocation,
@@ -161,7 +164,7 @@ impl Daemon {
         }
         let kernel = if config.test_mode { Kernel::blind() } else { Kernel::default() };
         let as_read = AsRead::born(config.tunables.clone());
-        let rules = Rules::new(config.quorum);
+        let rules = if config.failover_disabled { Rules::default() } else { Rules::new(config.quorum) };
         Self { config, kernel, as_read, rules, ..Self::default() }
     }
 

@@ -70,6 +70,7 @@ pub use self::inspection::PublicView;
 use self::recovery_daemon::RecoveryDaemon;
 use self::start::Boot;
 use self::who_serves::majority::Quorum;
+pub use self::who_serves::no_leases::NoLeases;
 use super::config::{Config, Timing};
 use super::context::{Cx, Wake, cx};
 use super::control_answers::{self, Answer};

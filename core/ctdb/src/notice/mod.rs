@@ -321,6 +321,10 @@ notices! {
     /// `takeip` runs although another node has not finished `releaseip`. Speed up that node's scripts, or raise `EventScriptTimeout`.
     "releaseip-overdue" Warn ReleaseipOverdue { address: IpAddr, pnn: Pnn, limit: Duration } [address, pnn, limit] =>
         "{pnn} has not finished releaseip for {address} within {limit}, so takeip runs here without waiting longer";
+    /// There are too many public addresses or nodes for leases, so split brain is possible.
+    "too-large-for-leases" Warn TooLargeForLeases { addresses: u32, nodes: u32 } [addresses, nodes] =>
+        "with {addresses} public addresses and {nodes} nodes, CTDB's rules apply, and a partition can cause split brain: \
+         majority leases support 5000 addresses, 1700 scattered IPv6 addresses, and 256 nodes";
 }
 
 /// `4.17`.

@@ -185,6 +185,7 @@ impl Ctdb {
 
     /// Leases last so from now on.
     pub(in super::super) fn set_lease_timing(&mut self, now: Instant, timing: Timing) {
+        let timing = timing.waiting_for(self.daemon.addresses.iter().count());
         if self.daemon.rules.timing().is_some_and(|known| known != timing) {
             self.daemon.rules.set_timing(timing);
             if let Some(quorum) = &mut self.quorum {
@@ -218,7 +219,8 @@ impl Ctdb {
     /// Whether this node's file has too few for a majority, and it goes by CTDB's rules for that.
     fn is_of_two(&self) -> bool {
         let two = |quorum: &Quorum| quorum.leases.voters().len() < 3;
-        !self.daemon.rules.are_leases() && self.daemon.knows_leases() && self.quorum.as_ref().is_none_or(two)
+        let could_use_leases = self.daemon.knows_leases() && !self.daemon.config.exceeds_leases;
+        !self.daemon.rules.are_leases() && could_use_leases && self.quorum.as_ref().is_none_or(two)
     }
 
     /// # Panics
@@ -260,12 +262,15 @@ impl Ctdb {
     /// What follows for the leases from any input. Bytes and datagrams change nothing that could not wait for
     /// the next heartbeat: `looks` is false for them.
     pub(in super::super) fn tend_leases(&mut self, now: Instant, out: Out<'_>, looks: bool) {
-        let daemon = &mut self.daemon;
-        let Some(timing) = daemon.rules.timing() else { return };
-        let off = daemon.config.failover_disabled;
-        if off || daemon.over || daemon.boot != Boot::Done || daemon.state.me.is_none() {
+        if self.daemon.over || self.daemon.boot != Boot::Done || self.daemon.state.me.is_none() {
             return;
         }
+        if self.daemon.knows_leases() && !self.fit_leases(now, out) {
+            return self.daemon.end_late_moves(now, out);
+        }
+
+        let daemon = &mut self.daemon;
+        let Some(timing) = daemon.rules.timing() else { return };
         // Of two, either would lose all with the other; one has no others to ask. A later nodes file may have more.
         let is_new = self.quorum.is_none();
         if is_new && let nodes @ ..3 = voters_of(&daemon.state).count() as u32 {
@@ -564,7 +569,7 @@ impl Daemon {
 }
 
 /// The nodes of a nodes file that have a vote: all but the deleted.
-fn voters_of(state: &State) -> impl Iterator<Item = Member> {
+pub(super) fn voters_of(state: &State) -> impl Iterator<Item = Member> {
     state.all().filter(|pnn| state.address(*pnn).is_some()).map(member)
 }
 

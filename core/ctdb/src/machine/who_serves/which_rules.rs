@@ -1,6 +1,6 @@
 //! Which rules say who serves a public address: CTDB's takeover runs, or the leases of a majority.
 //!
-//! Clusters in which only some nodes know leases. Beside stock ctdbd, or `standind` without `--quorum`, all go by
+//! Clusters in which only some nodes know leases. Beside stock ctdbd, or `standind --no-quorum`, all go by
 //! CTDB's rules.
 //!
 //! A node that knows leases says so on its link to each node as soon as they are connected, and again when it has
@@ -126,6 +126,9 @@ struct Word {
     mixed: bool,
     /// The node goes by CTDB's rules now.
     by_ctdb: bool,
+    /// The node has outgrown leases, and counts as one that lacks them.
+    #[cfg_attr(feature = "serde", serde(default))]
+    withdrawn: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -153,6 +156,10 @@ struct Peer {
 }
 
 impl Peer {
+    fn has_withdrawn(&self) -> bool {
+        self.word.is_some_and(|word| word.withdrawn)
+    }
+
     /// Whether the node has been connected for long enough to announce leases, and has not.
     fn is_silent(&self, now: Instant) -> bool {
         !self.beats && self.word.is_none() && self.since.is_some_and(|since| now.since(since) >= SAID_WITHIN)
@@ -173,8 +180,8 @@ pub(in super::super) struct LeaseWords {
 impl LeaseWords {
     /// What this node says, with its clock and the nodes that lack leases.
     fn message(&self, now: Instant) -> MessageData {
-        let Word { mixed, by_ctdb } = self.said;
-        let word = u8::from(mixed) | u8::from(by_ctdb) << 1;
+        let Word { mixed, by_ctdb, withdrawn } = self.said;
+        let word = u8::from(mixed) | u8::from(by_ctdb) << 1 | u8::from(withdrawn) << 2;
         let mut data = [&[word, 0, 0, 0][..], &now.0.to_le_bytes()].concat();
         let lacking = self.peers.iter().filter(|(_, peer)| peer.without);
         data.extend(lacking.flat_map(|(pnn, _)| pnn.0.to_le_bytes()));
@@ -183,7 +190,7 @@ impl LeaseWords {
 
     /// Whether a node has said, since it is connected, that it knows leases.
     pub(in super::super) fn knows_leases(&self, pnn: Pnn) -> bool {
-        self.peers.get(&pnn).is_some_and(|peer| peer.word.is_some())
+        self.peers.get(&pnn).and_then(|peer| peer.word).is_some_and(|word| !word.withdrawn)
     }
 
     /// Whether a connected node uses leases, and knows of no node that lacks them.
@@ -212,7 +219,7 @@ impl LeaseWords {
 }
 
 impl Daemon {
-    /// Whether this node was started with `--quorum`.
+    /// Whether this node was started with leases, whether or not they are in use.
     pub(in super::super) fn knows_leases(&self) -> bool {
         self.rules.timing().is_some()
     }
@@ -225,11 +232,21 @@ impl Daemon {
         }
     }
 
+    /// This node follows CTDB's rules for good, and tells the others.
+    pub(super) fn announce_withdrawal(&mut self, now: Instant, out: Out<'_>) {
+        self.rules = Rules::TakeoverRuns { leases: self.rules.timing() };
+        self.changed = true;
+        self.prompt();
+
+        self.lease_words.said = Word { mixed: true, by_ctdb: true, withdrawn: true };
+        self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.message(now));
+    }
+
     /// A node says that it knows leases, and what its clock shows.
     pub(in super::super) fn lease_word_heard(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
         if let (true, &[word, ..]) = (self.knows_leases(), data) {
             let peer = self.lease_words.peers.entry(from).or_default();
-            peer.word = Some(Word { mixed: word & 1 != 0, by_ctdb: word & 2 != 0 });
+            peer.word = Some(Word { mixed: word & 1 != 0, by_ctdb: word & 2 != 0, withdrawn: word & 4 != 0 });
             (peer.without, peer.by_ctdb) = (false, word & 2 != 0);
             let theirs = data.get(4..).and_then(|clock| Some(u64::from_le_bytes(*clock.first_chunk()?)));
             if let Some(millionths) = theirs.and_then(|theirs| peer.clock.heard(now, theirs)) {
@@ -275,7 +292,7 @@ impl Daemon {
         calm: bool,
     ) -> bool {
         for (pnn, peer) in self.lease_words.peers.iter_mut() {
-            peer.without |= peer.is_silent(now) && self.keepalive.has_heard(*pnn);
+            peer.without |= peer.has_withdrawn() || (peer.is_silent(now) && self.keepalive.has_heard(*pnn));
         }
         let known = |voter: &Member| Some((Pnn(voter.0), self.lease_words.peers.get(&Pnn(voter.0))?));
         let peers = || voters.iter().filter_map(known);
@@ -313,7 +330,7 @@ impl Daemon {
             Rules::Leases(_) | Rules::TakeoverRuns { .. } => {}
         }
         let by_ctdb = !self.rules.are_leases();
-        let word = Word { mixed: without.is_some(), by_ctdb };
+        let word = Word { mixed: without.is_some(), by_ctdb, withdrawn: false };
         let clock_due = now.since(self.lease_words.clock_said) >= SAID_EVERY;
         if core::mem::replace(&mut self.lease_words.said, word) != word || clock_due {
             self.lease_words.clock_said = now;
