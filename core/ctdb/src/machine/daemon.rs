@@ -102,6 +102,9 @@ pub(super) struct Daemon {
     pub(super) rejoined: Option<Instant>,
     /// We were told to stop, and go on until others serve what we do.
     pub(super) leaving: Option<Leaving>,
+    /// The daemon has begun to stop during this input.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) has_begun_to_stop: bool,
     /// The exit status, while the last event waits for another to end.
     pub(super) stopping: Option<u8>,
     /// Events that have ended, and what is to follow each: see [`Ctdb::settle`].

@@ -277,6 +277,9 @@ impl Machine for Ctdb {
             self.read_self_messages(now, out);
         }
         if self.daemon.knows_leases() {
+            if core::mem::take(&mut self.daemon.has_begun_to_stop) {
+                self.warn_if_majority_ends(now, out);
+            }
             self.tend_leases(now, out, !is_bytes);
             self.settle(now, out);
         }

@@ -36,6 +36,7 @@ impl Daemon {
             return;
         }
         out.notice(Notice::Stopping(why));
+        self.has_begun_to_stop = self.leaving.is_none();
         let chosen = matches!(why, Stop::Ordered | Stop::Asked(_));
         if !chosen || !self.begin_leaving(now, out) {
             self.end(out, if chosen { 0 } else { super::EXIT_FATAL });

@@ -294,13 +294,13 @@ notices! {
     "leases-off" Warn LeasesOff { without: Option<Pnn> }
         [without] => "{}", match without {
             Some(pnn) => format!(
-                "{pnn} runs without --quorum: until all nodes have it, CTDB's rules apply, and a partition can \
-                 cause split brain"
+                "{pnn} runs without majority leases: until all nodes have them, CTDB's rules apply, and a partition \
+                 can cause split brain"
             ),
             None => "a majority of nodes follows CTDB's rules, and so does this one".into(),
         };
     /// All nodes know leases: they hold from now on.
-    "leases-on" Info LeasesOn [] => "all nodes run with --quorum: split brain is ruled out from now on";
+    "leases-on" Info LeasesOn [] => "all nodes use majority leases: split brain is ruled out from now on";
     /// This node leads and is to be stopped or banned: its addresses move first.
     "handing-over" Info HandingOver { held: u32, ban: bool } [held, u64::from(*ban)] =>
         "{held} addresses, before this leader is {}", if *ban { "banned" } else { "stopped" };
@@ -308,9 +308,9 @@ notices! {
     "lock-hangs" Warn LockHangs { lock: Box<str> } [lock] =>
         "the cluster lock {lock} does not answer, and no node can lead without it: check the file system or the \
          helper that provides it";
-    /// The daemon runs without `--quorum`, so split brain is possible.
+    /// Majority leases are off on this node, so split brain is possible.
     "quorum-off" Warn QuorumOff { seconds: u32 } [seconds] =>
-        "without --quorum, the addresses of a lost host are down for about {seconds} s, and a partition can cause \
+        "without majority leases, the addresses of a lost host are down for about {seconds} s, and a partition can cause \
          split brain";
     /// A node runs a release before 0.8.0. Upgrade it to 0.8.0 first, or stop all nodes and upgrade them together.
     "obsolete-version" Warn ObsoleteVersion { at: IpAddr } [at] =>
@@ -325,6 +325,10 @@ notices! {
     "too-large-for-leases" Warn TooLargeForLeases { addresses: u32, nodes: u32 } [addresses, nodes] =>
         "with {addresses} public addresses and {nodes} nodes, CTDB's rules apply, and a partition can cause split brain: \
          majority leases support 5000 addresses, 1700 scattered IPv6 addresses, and 256 nodes";
+    /// This node stops, and the remaining ones are no majority, so they serve nothing. Start a node, or use `--no-quorum`.
+    "majority-ends" Warn MajorityEnds { left: u32, nodes: u32 } [left, nodes] =>
+        "this stop leaves {left} of {nodes} nodes, which is no majority, so no address will be served: start another node, \
+         or restart the remaining ones with --no-quorum (STANDIN_NO_QUORUM=1), which permits split brain";
 }
 
 /// `4.17`.

@@ -6,6 +6,7 @@
 
 pub(super) mod early_startup;
 pub(super) mod give_up;
+pub(super) mod last_vote;
 pub(super) mod lease_notices;
 pub(super) mod lease_paths;
 pub(super) mod limits;
