@@ -44,8 +44,8 @@ use nix::unistd::{Pid, chdir, getppid, setsid};
 
 use crate::clock::{a_tenth_early, steady_now};
 use crate::net::guard_instructions::{Instructions, remove_voided};
-use crate::net::orphaned_guards::NAME;
-use crate::net::packet_fence::{FenceView, owner_pid};
+use crate::net::orphaned_guards::{NAME, has_successor};
+use crate::net::packet_fence::{self, FenceView, owner_pid};
 use crate::net::tcp_kill::kill_connections;
 use crate::net::tcp_sockets::LocalEnd;
 use crate::net::{Kernel, drop_everywhere, routes};
@@ -64,9 +64,6 @@ const MESSAGE_BYTES: usize = 32 * 1024;
 /// A script that the daemon left behind may still put its address on; it is looked for once more.
 /// The next daemon waits for that.
 const SECOND_LOOK: Duration = Duration::from_millis(500);
-
-/// An owner of the addresses that stays for this long is a daemon, and not `standind --clear-fence`.
-const SUCCESSOR_STAYS: Duration = Duration::from_secs(1);
 
 /// Without a lease the guard looks this often whether an address is there again, in microseconds.
 const LEASELESS_LOOK: u64 = 50_000;
@@ -362,7 +359,8 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
     // Opened while all is well.
     let mut kernel = Kernel::open()?;
     let (daemon, mut was_owner) = (getppid().as_raw(), None);
-    if env::args_os().nth(2).is_some_and(|it| it == CONFINED[2]) {
+    let is_confined = env::args_os().nth(2).is_some_and(|it| it == CONFINED[2]);
+    if is_confined {
         privileges::confine_guard();
     }
     send(socket.as_raw_fd(), READY, MsgFlags::MSG_NOSIGNAL)?;
@@ -427,16 +425,12 @@ fn guard(socket: BorrowedFd<'_>) -> io::Result<()> {
     };
     let is_superseded = || was_owner == Some(true) && has_successor(daemon);
     clean_up(&mut kernel, &held, (&instructions, fence), is_dead, is_superseded);
-    Ok(())
-}
 
-/// Whether another daemon has taken over. It has waited for this guard, unless it runs in another PID namespace.
-fn has_successor(daemon: i32) -> bool {
-    let is_other = || owner_pid().is_some_and(|owner| owner != daemon);
-    is_other() && {
-        sleep(SUCCESSOR_STAYS);
-        is_other()
+    // The guard of CTDB mode is not confined. The next daemon there may be ctdbd, whose addresses the fence would silence.
+    if !is_confined && is_dead && was_owner == Some(true) && owner_pid().is_none() {
+        packet_fence::clear()?;
     }
+    Ok(())
 }
 
 /// Removes what the daemon has left, and announces its death if that is certain.

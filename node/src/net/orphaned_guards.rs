@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use nix::unistd::geteuid;
 
+use super::packet_fence::owner_pid;
 use super::unix_sockets::has_peer;
 use crate::os::descendants::{self, Descendant};
 
@@ -22,6 +23,17 @@ pub(super) const NAME: &str = "standind-guard";
 const FINISH_WITHIN: Duration = Duration::from_secs(3);
 /// A killed one can only complete the system call that it is in.
 const DIE_WITHIN: Duration = Duration::from_millis(500);
+/// An owner of the addresses that stays for this long is a daemon, and not `standind --clear-fence`.
+const SUCCESSOR_STAYS: Duration = Duration::from_secs(1);
+
+/// Whether another daemon has taken over. It has waited for this guard, unless it runs in another PID namespace.
+pub(super) fn has_successor(daemon: i32) -> bool {
+    let is_other = || owner_pid().is_some_and(|owner| owner != daemon);
+    is_other() && {
+        sleep(SUCCESSOR_STAYS);
+        is_other()
+    }
+}
 
 /// Lets them finish their work, and kills those that do not.
 pub(super) fn end_all() {

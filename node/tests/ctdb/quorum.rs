@@ -266,6 +266,16 @@ fn the_kernel_drops_packets_when_daemon_and_guard_are_killed() {
 }
 
 #[test]
+fn a_killed_daemon_leaves_no_fence_that_would_silence_ctdbd() {
+    let Some(cluster) = Cluster::up("q-unfenced", &[]) else { return };
+    assert_eq!(cluster.fences_on(0), 2);
+
+    cluster.bed.kill(0).unwrap();
+    wait(MOVED, || cluster.fences_on(0) == 0, || log(&cluster.bed, 0));
+    assert!(cluster.bed.addresses_on(0).unwrap().is_empty());
+}
+
+#[test]
 fn a_node_falls_back_on_the_guard_and_gives_up_what_it_cannot_announce() {
     let Some(cluster) = without_tcx(|| Cluster::up("q-fallback", &[])) else { return };
     // The daemon may get between the two commands.

@@ -327,7 +327,7 @@ fn key(address: IpAddr) -> [u8; 16] {
 }
 
 /// Removes the fence that a killed daemon has left.
-fn clear() -> io::Result<()> {
+pub(super) fn clear() -> io::Result<()> {
     let (mut netlink, mut leftovers) = (Netlink::open(NETLINK_ROUTE)?, Leftovers::default());
     for link in netlink.links()? {
         leftovers.search(&mut netlink, link.index)?;
