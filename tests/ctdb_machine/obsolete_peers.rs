@@ -1,4 +1,4 @@
-//! What a node with `--quorum` makes of version 1 of the lease protocol.
+//! What a node with leases makes of version 1 of the lease protocol.
 
 use std::net::SocketAddr;
 

@@ -40,8 +40,11 @@ pub(super) fn stop_ends_quorum(client: &mut Client) -> Outcome {
 
 /// Smaller clusters have no vote to spare at any time, so they would wait for ever.
 fn must_keep_running(status: &Status) -> bool {
-    status.nodes.len() >= 3
-        && status.node(status.this_node).is_some_and(|node| needs(status, node, |_| false))
+    let is_needed = status.node(status.this_node).is_some_and(|node| needs(status, node, |_| false));
+    // A minority serves by CTDB's rules, but the next daemon may start with leases.
+    let up = status.nodes.iter().filter(|node| node.up).count();
+    let serves_as_minority = status.majority.is_none() && 2 * up <= status.nodes.len();
+    status.nodes.len() >= 3 && (is_needed || serves_as_minority)
 }
 
 #[cfg(test)]
@@ -72,6 +75,14 @@ mod tests {
             (5, 3, true),
         ] {
             assert_eq!(must_keep_running(&cluster(nodes, up)), expected, "{up} of {nodes} nodes are up");
+        }
+    }
+
+    #[test]
+    fn under_ctdbs_rules_only_a_minority_keeps_running() {
+        for (nodes, up, expected) in [(2, 1, false), (3, 2, false), (3, 1, true)] {
+            let status = Status { majority: None, ..cluster(nodes, up) };
+            assert_eq!(must_keep_running(&status), expected, "{up} of {nodes} nodes are up");
         }
     }
 

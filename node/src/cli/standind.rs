@@ -8,7 +8,7 @@ use crate::cli::manual;
 use crate::cluster::Profile;
 use crate::ctdb::records;
 use crate::ctdb::settings::ctdb_version;
-use crate::ctdb::start::{self, StartOptions};
+use crate::ctdb::start::{self, Quorum, StartOptions};
 use crate::gossip::state_file::StateFile;
 use crate::net::fence::{self, Fence, LeaseOptions};
 use crate::net::guard;
@@ -27,8 +27,21 @@ use standin_ctdb::config::DATABASE_BYTES_MAX;
 const DATABASE_MIB: u32 = (DATABASE_BYTES_MAX >> 20) as u32;
 
 /// The options that do not apply to a `standin.toml` cluster.
-const OTHER_MODES: [&str; 9] =
-    ["base", "strict", "quorum", "timing", "fence", "recover_databases", "ctdb_version", "metrics", "gossip"];
+const OTHER_MODES: [&str; 10] = [
+    "base",
+    "strict",
+    "quorum",
+    "no_quorum",
+    "timing",
+    "fence",
+    "recover_databases",
+    "ctdb_version",
+    "metrics",
+    "gossip",
+];
+
+/// The options with which there are no leases to configure.
+const WITHOUT_LEASES: [&str; 3] = ["strict", "no_quorum", "gossip"];
 
 const CTDB: &str = "Replacing ctdbd (without --config)";
 const REDIS: &str = "Redis Cluster witness";
@@ -101,24 +114,28 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["foreground", "gossip", "config", "instance"], help_heading = CTDB)]
     background: bool,
 
-    /// Behave exactly like ctdbd, including its bugs
+    /// Behave exactly like ctdbd, including its bugs; implies --no-quorum
     #[arg(long, help_heading = CTDB)]
     strict: bool,
 
-    /// In a CTDB cluster: fail over within a second and without split brain, using leases from a majority.
-    /// Requires three or more nodes, all with this option. See
-    /// docs/reference/leases.md
-    #[arg(long, conflicts_with = "strict", help_heading = CTDB)]
+    /// Follow CTDB's rules instead of majority leases: the last node keeps serving, but failover takes half a minute, and a
+    /// partition causes split brain. STANDIN_NO_QUORUM=1 does the same. See docs/ctdb/replace-ctdbd.md
+    #[arg(long, conflicts_with = "gossip", help_heading = CTDB)]
+    no_quorum: bool,
+
+    /// Use majority leases once three or more nodes all run standind, which is the default. Overrides STANDIN_NO_QUORUM,
+    /// and refuses more public addresses than leases support
+    #[arg(long, conflicts_with_all = ["strict", "no_quorum"], help_heading = CTDB)]
     quorum: bool,
 
-    /// With --quorum: how soon a silent node counts as down; `fast` is for lightly loaded hosts on one local network
-    #[arg(long, value_name = "PROFILE", value_enum, requires = "quorum", default_value_t = Profile::Normal)]
-    #[arg(help_heading = CTDB)]
+    /// With leases: how soon a silent node counts as down; `fast` is for lightly loaded hosts on one local network
+    #[arg(long, value_name = "PROFILE", value_enum, default_value_t = Profile::Normal)]
+    #[arg(conflicts_with_all = WITHOUT_LEASES, help_heading = CTDB)]
     timing: Profile,
 
-    /// With --quorum: what keeps addresses off the network when a host has lost its lease [default: packets where the
+    /// With leases: what keeps addresses off the network when a host has lost its lease [default: packets where the
     /// kernel can, else guard]
-    #[arg(long, value_name = "FENCE", value_enum, requires = "quorum", help_heading = CTDB)]
+    #[arg(long, value_name = "FENCE", value_enum, conflicts_with_all = WITHOUT_LEASES, help_heading = CTDB)]
     fence: Option<Fence>,
 
     /// CTDB version to announce to other nodes, 4.17 or later, as `ctdb version` prints it [default: that
@@ -221,6 +238,7 @@ fn begin() -> Result<u8, StartupError> {
         return begin_gossip(file, arguments.log);
     }
     let is_bare = arguments.base.is_none() && std::env::var_os("CTDB_BASE").is_none() && !is_ctdbd();
+    let quorum = quorum(&arguments)?;
     let options = StartOptions {
         base: arguments.base,
         foreground: arguments.foreground || !(arguments.background || is_ctdbd()),
@@ -231,8 +249,7 @@ fn begin() -> Result<u8, StartupError> {
         without_records: arguments.without_records || is_set(records::VARIABLE)?,
         metrics: arguments.metrics,
     };
-    let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
-    start::begin_with(&options, arguments.quorum.then_some(leases)).map_err(|mut error| {
+    start::begin(&options, quorum).map_err(|mut error| {
         if is_bare && !Path::new("/etc/ctdb/nodes").exists() {
             let file = instance::config_file().display();
             let is_unconfigured = cluster::sources::is_unconfigured(instance::config_file());
@@ -245,6 +262,18 @@ fn begin() -> Result<u8, StartupError> {
             );
         }
         error
+    })
+}
+
+/// Whether CTDB mode uses majority leases. A flag takes precedence over the environment.
+fn quorum(arguments: &Arguments) -> Result<Quorum, StartupError> {
+    let leases = LeaseOptions { timing: arguments.timing.timing(), fence: arguments.fence };
+    Ok(if arguments.quorum {
+        Quorum::Required(leases)
+    } else if arguments.no_quorum || arguments.strict || is_set("STANDIN_NO_QUORUM")? {
+        Quorum::Off
+    } else {
+        Quorum::IfPossible(leases)
     })
 }
 

@@ -1,4 +1,4 @@
-//! The fence of a node with `--quorum`, and the lease timing that follows from it.
+//! The fence of a node that supports leases, and the lease timing that follows from it.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

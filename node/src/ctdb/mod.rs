@@ -82,7 +82,7 @@ pub struct CtdbHostOps {
     pace: Pace,
     /// Renews the addresses' lifetimes in the kernel, where it is to take them off when we cannot.
     pub(crate) kernel_fence: Option<Lifetimes>,
-    /// With `--quorum`.
+    /// None on a node that was started without leases, and in test mode.
     fencing: Option<Fencing>,
     /// For announcements by leases, of which the machine has to know whether they leave.
     net: Option<Net>,
@@ -91,6 +91,7 @@ pub struct CtdbHostOps {
     hanging_lock: host_state::HangingLock,
     /// Unless `--without-records` permits such scripts.
     records: Option<records::Watch>,
+    no_leases: host_state::WhyNoLeases,
 }
 
 impl CtdbHostOps {
@@ -130,6 +131,7 @@ impl CtdbHostOps {
             orders,
             hanging_lock: host_state::HangingLock::default(),
             records: None,
+            no_leases: host_state::WhyNoLeases::default(),
         }
     }
 
@@ -264,6 +266,7 @@ impl HostOps<Ctdb> for CtdbHostOps {
         self.pace.look(|| {
             self.service.turned(machine, self.clock);
             *crate::os::mutex::lock(&self.hanging_lock) = machine.hanging_lock().map(str::to_owned);
+            *crate::os::mutex::lock(&self.no_leases) = machine.why_no_leases();
             let moved = self.moves.as_mut().map(|moves| moves.turned(machine)).unwrap_or_default();
             if let Some(metrics) = &mut self.metrics {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));

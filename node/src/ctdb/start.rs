@@ -24,7 +24,7 @@ use tokio::signal::unix::SignalKind;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::fencing::Chosen;
-use super::host_state::{HangingLock, HostFiles};
+use super::host_state::{HangingLock, HostFiles, WhyNoLeases};
 use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::records::{LateScripts, Watch};
@@ -69,20 +69,23 @@ pub struct StartOptions {
     pub metrics: Option<ListenAddress>,
 }
 
+/// Whether public addresses are served by majority leases, once three or more nodes all support them.
+#[derive(Clone, Copy, Debug)]
+pub enum Quorum {
+    /// CTDB's rules always apply.
+    Off,
+    /// CTDB's rules apply if there are more public addresses than leases support.
+    IfPossible(LeaseOptions),
+    /// More public addresses than leases support are an error.
+    Required(LeaseOptions),
+}
+
 /// Runs the daemon that the files describe to its end, and returns its exit status. Why one in the
 /// background does not start is in its log too.
 ///
 /// # Errors
 /// Why it does not start.
-pub fn begin(options: &StartOptions) -> Result<u8, StartupError> {
-    begin_with(options, None)
-}
-
-/// [`begin`], with public addresses by leases of a majority if `quorum` says how.
-///
-/// # Errors
-/// Why it does not start.
-pub fn begin_with(options: &StartOptions, quorum: Option<LeaseOptions>) -> Result<u8, StartupError> {
+pub fn begin(options: &StartOptions, quorum: Quorum) -> Result<u8, StartupError> {
     let paths = Paths::find(options.base.clone());
     let ended = start(paths.clone(), options, quorum);
     if let Err(error) = &ended
@@ -119,19 +122,13 @@ fn background_log(paths: &Paths, location: Option<LogLocation>) -> Result<log::T
 }
 
 /// Runs a daemon with its files at `paths`.
-fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>) -> Result<u8, StartupError> {
+fn start(paths: Paths, options: &StartOptions, quorum: Quorum) -> Result<u8, StartupError> {
     let background = !options.foreground;
     settings::look(&paths).map_err(StartupError::config)?;
     let mut pid_file = PidFile::take_at_start(&paths.pid_file)?;
     let settings = with_own_address(|| settings::read_at_start(&paths, options));
-    let Settings { mut config, own_address, log, mut scripts, realtime, warnings } = settings?;
-    if let Some(LeaseOptions { timing, .. }) = &mut quorum {
-        *timing = match startup_checks::served_by_leases(&config).map_err(StartupError::config)? {
-            // A witness knows no address, and waits for nodes that may have all there can be.
-            0 => timing.waiting_for(SERVED_MAX),
-            count => timing.with_addresses(count),
-        };
-    }
+    let Settings { mut config, own_address, log, mut scripts, realtime, mut warnings } = settings?;
+    let quorum = lease_options(quorum, &mut config, &mut warnings)?;
     let for_real = !paths.test_mode;
     if for_real && !config.failover_disabled && !realtime::may_change_addresses() {
         let what = "not permitted to add addresses to interfaces: run it as root, or with CAP_NET_ADMIN and \
@@ -186,6 +183,32 @@ fn start(paths: Paths, options: &StartOptions, mut quorum: Option<LeaseOptions>)
     drop(owner);
     drop(pid_file);
     status
+}
+
+/// The options of the leases, with a timing that suits the number of public addresses; none for CTDB's rules.
+fn lease_options(
+    quorum: Quorum,
+    config: &mut Config,
+    warnings: &mut Vec<String>,
+) -> Result<Option<LeaseOptions>, StartupError> {
+    let (Quorum::IfPossible(options) | Quorum::Required(options)) = quorum else { return Ok(None) };
+    if config.failover_disabled {
+        return Ok(None);
+    }
+
+    config.requires_leases = matches!(quorum, Quorum::Required(_));
+    let timing = match startup_checks::served_by_leases(config) {
+        // A witness knows no address, and waits for nodes that may have all there can be.
+        Ok(0) => options.timing.waiting_for(SERVED_MAX),
+        Ok(count) => options.timing.with_addresses(count),
+        Err(what) if config.requires_leases => return Err(StartupError::config(what)),
+        Err(what) => {
+            warnings.push(what);
+            config.exceeds_leases = true;
+            return Ok(None);
+        }
+    };
+    Ok(Some(LeaseOptions { timing, ..options }))
 }
 
 /// At boot a host's addresses may come later than its services, and IPv6 ones are tested for a while. As a service: waits,
@@ -244,11 +267,13 @@ async fn run(
     let moves_file = moves::file_of(&paths.socket);
     let moves = MoveRecord::open(moves_file.clone(), clock).map_err(system("cannot start a thread"))?;
     let hanging_lock = HangingLock::default();
+    let no_leases = WhyNoLeases::default();
     let host = Arc::new(HostFiles {
         net: net.clone(),
         moves: moves_file,
         hanging_lock: hanging_lock.clone(),
         late_scripts,
+        no_leases: no_leases.clone(),
     });
     let tools = Tools { base: paths.base.clone(), scripts, net, lock_helper, host };
     let has_kernel_fence = config.quorum.is_some_and(|timing| timing.has_kernel_fence());
@@ -262,6 +287,7 @@ async fn run(
         fencing,
         hanging_lock,
         records,
+        no_leases,
         ..CtdbHostOps::new(tools, guard, tell.clone()).watching(watched).logging(log_control)
     };
     let machine = Ctdb::new(config, daemon::seed());

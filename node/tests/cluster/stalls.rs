@@ -184,13 +184,12 @@ fn addresses_fail_over_in_ctdb_mode_while_logs_scripts_and_files_hang() {
         return;
     }
     let mut bed = Testbed::up(&unique("stall-ctdb"), &Options::new(NODES, &standind())).unwrap();
-    bed.set_arguments(&["--quorum"]).unwrap();
     let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
     let _log = stall_log(&bed, 1);
     bed.start(0).unwrap();
     bed.start(1).unwrap();
     // In the background it has a log file, which SIGHUP reopens.
-    shell(&bed, 2, &format!("{STANDIND} --base /etc/ctdb --quorum --background"));
+    shell(&bed, 2, &format!("{STANDIND} --base /etc/ctdb --background"));
     served_by(&client, &ALL);
     shell(&bed, 2, "cp /run/ctdb/ctdbd.pid /run/standind.pid");
 

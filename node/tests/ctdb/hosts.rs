@@ -27,9 +27,10 @@ struct Hosts {
 }
 
 impl Hosts {
-    /// None if there is nothing to test with; in CI there has to be.
+    /// A cluster that follows CTDB's rules. None if there is nothing to test with; in CI there has to be.
     fn up(name: &str, lock: bool) -> Option<Self> {
-        Self::of(name, &Options { lock, ..Options::new(NODES, &standind()) })
+        let options = Options { lock, ..Options::new(NODES, &standind()) };
+        Self::prepared(name, &options, |bed| bed.set_arguments(&["--no-quorum"]).unwrap())
     }
 
     fn of(name: &str, options: &Options) -> Option<Self> {
@@ -287,9 +288,6 @@ fn log_and_status_name_a_hanging_lock_and_the_missing_quorum() {
     wait_for("the status names the lock", || status().contains(named));
     wait_for("the log names the lock", || log(&bed, 0).contains(&format!("lock-hangs {named}")));
     for text in [status(), log(&bed, 0)] {
-        assert!(
-            text.contains("--quorum") && text.contains("about 27 s") && text.contains("split brain"),
-            "{text}"
-        );
+        assert!(text.contains("three") && text.contains("split brain"), "{text}");
     }
 }

@@ -1,8 +1,8 @@
-//! `standind --quorum` in network namespaces: whatever happens to a node, its addresses are served by others soon,
+//! `standind` with majority leases, its default, in network namespaces: whatever happens to a node, its addresses are served by others soon,
 //! and an observer that asks by ARP never hears two hosts for one address.
 //!
 //! Limits are generous: a busy machine is no failure. The figures are the bench's
-//! (`cargo xtask bench failover --quorum`).
+//! (`cargo xtask bench failover`).
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
@@ -41,7 +41,7 @@ impl Cluster {
             return None;
         }
         let mut bed = Testbed::up(&unique(name), &Options::new(NODES, program)).unwrap();
-        bed.set_arguments(&[&["--quorum"], arguments].concat()).unwrap();
+        bed.set_arguments(arguments).unwrap();
         let (client, observer) = (Client::start(&bed).unwrap(), Observer::start(&bed).unwrap());
         bed.start_all().unwrap();
         let cluster = Self { bed, client, observer };
@@ -150,6 +150,25 @@ fn a_daemon_that_is_stopped_or_killed_is_replaced() {
 }
 
 #[test]
+fn the_stop_that_ends_the_majority_names_a_remedy_that_works() {
+    let Some(mut cluster) = Cluster::up("q-last", &[]) else { return };
+    cluster.bed.stop(0).unwrap();
+    assert!(!log(&cluster.bed, 0).contains("stop-ends-quorum"));
+
+    cluster.bed.stop(1).unwrap();
+    let logged = log(&cluster.bed, 1);
+    assert!(
+        logged.lines().any(|line| line.contains("stop-ends-quorum") && line.contains("--no-quorum")),
+        "{logged}"
+    );
+
+    cluster.bed.stop(2).unwrap();
+    cluster.bed.set_arguments(&["--no-quorum"]).unwrap();
+    cluster.bed.start(2).unwrap();
+    cluster.served_by(&[2], BACK);
+}
+
+#[test]
 fn leases_come_and_go_node_by_node() {
     let Some(mut cluster) = Cluster::running(&Program::Ctdbd, "q-roll", &[]) else { return };
     for program in [standind(), Program::Ctdbd] {
@@ -252,7 +271,7 @@ fn the_kernel_drops_packets_when_daemon_and_guard_are_killed() {
     for (killed, next) in [(0, "packets"), (1, "guard")] {
         cluster.bed.kill_all(killed).unwrap();
         cluster.is_cut_off(killed, Instant::now());
-        cluster.bed.set_arguments(&["--quorum", "--fence", next]).unwrap();
+        cluster.bed.set_arguments(&["--fence", next]).unwrap();
         cluster.bed.start(killed).unwrap();
         cluster.served_by(&ALL, BACK);
         assert_eq!(cluster.fences_on(killed), if next == "packets" { 2 } else { 0 });

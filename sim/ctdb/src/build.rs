@@ -92,7 +92,7 @@ const ADDRESS_SCRIPT: &str = "10.interface.script";
 /// The event script of an operator's service.
 const SERVICE_SCRIPT: &str = "50.service.script";
 pub(super) const VERSION: &str = "samba-version";
-/// Whether the daemon is started with `--quorum`, where that is not as at the beginning.
+/// Whether the daemon is started with leases, where that is not as at the beginning.
 pub(super) const QUORUM: &str = "quorum";
 
 /// The cluster lock's file, on storage all share.
@@ -242,7 +242,7 @@ impl Cluster {
         lines.zip(0..).find(|(line, _)| *line == own).map(|(_, number)| number)
     }
 
-    /// Whether a host's daemon is started without `--quorum`.
+    /// Whether a host's daemon is started with `--no-quorum`.
     pub(super) fn lacks_leases(&self, host: HostId, disk: &Disk) -> bool {
         match disk.read(QUORUM).unwrap_or_default() {
             b"" => self.no_quorum.contains(&host.0),

@@ -269,7 +269,7 @@ const fn is_recorded(seed: u64) -> bool {
 /// Where a seed uses leases, `releaseip` is slow in one of three.
 pub(super) fn draw_quorum(rng: &mut Rng, setup: &Setup) -> Vec<(String, String)> {
     let drawn = rng.chance(530_000);
-    // A majority takes three nodes, `standind` has no `--quorum` beside `--strict`, and what seeds with databases are
+    // A majority takes three nodes, `standind` has no leases with `--strict`, and what seeds with databases are
     // about are CTDB's recoveries.
     let excludes = |(name, value): &(String, String)| match name.to_ascii_lowercase().as_str() {
         "quorum" | "no-quorum" => true,

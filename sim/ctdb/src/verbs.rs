@@ -91,7 +91,7 @@ pub enum Action {
     StartAs(Target, StartAs),
     /// The version the daemon has from its next start on, major << 16 | minor.
     Version(Target, u32),
-    /// Whether the daemon is started with `--quorum` from now on, where the cluster is set to have it.
+    /// Whether the daemon is started with leases from now on, where the cluster is set to have them.
     Quorum(Target, bool),
     /// Firewalls let datagrams pass, or drop them.
     Udp(Target, bool),

@@ -14,8 +14,11 @@ impl Rehearsable for CtdbKit {
         match cluster.config.quorum {
             None => {
                 let adds_host = cluster.members == 2;
-                let what =
-                    if adds_host { "a third node, and leases (`--quorum`)" } else { "leases (`--quorum`)" };
+                let what = if adds_host {
+                    "a third node, for majority leases"
+                } else {
+                    "majority leases (standind on all nodes, without `--no-quorum`)"
+                };
                 suggestions.push(Suggestion {
                     adds_host,
                     ..Suggestion::new(what, &[POWER, SPLIT], &[("quorum", "1")])

@@ -11,7 +11,7 @@ use crate::busy::Busy;
 use crate::cluster::Shape;
 use crate::failure::Failure;
 
-/// Count false failovers of standind --quorum in network namespaces, under CPU load and packet loss.
+/// Count false failovers of standind in CTDB mode, in network namespaces, under CPU load and packet loss.
 ///
 /// The first minute is idle, and measures a node's resource usage.
 #[derive(clap::Args)]
@@ -44,7 +44,7 @@ const REPORT: Duration = Duration::from_secs(60);
 /// Measures and prints; 1 if the cluster does not come up.
 pub(crate) fn run(root: &Path, args: &Args) -> Result<i32, Failure> {
     let mut bed = Testbed::up(&args.name, &bench::options(root, &args.name, &args.shape, "dist")?)?;
-    bed.set_arguments(&args.shape.quorum_arguments())?;
+    bed.set_arguments(&args.shape.arguments())?;
     bed.start_all()?;
     bed.wait_healthy(bed.len(), FORM)?;
     thread::sleep(Duration::from_secs(5));

@@ -110,11 +110,14 @@ pub(crate) struct Shape {
     /// Use a cluster lock that every node can always reach.
     #[arg(long)]
     lock: bool,
-    /// Let standind move addresses by leases of a majority; see docs/reference/leases.md.
+    /// Make standind follow CTDB's rules instead of majority leases.
+    #[arg(long, conflicts_with_all = ["program", "leases", "timing"])]
+    no_quorum: bool,
+    /// Let standind move addresses by majority leases, which is the default; see docs/reference/leases.md.
     #[arg(long, conflicts_with_all = ["program", "strict", "ctdbd"], group = "leases")]
-    pub(crate) quorum: bool,
+    quorum: bool,
     /// How soon a silent node counts as lost, `normal` or `fast`, where leases move addresses.
-    #[arg(long, value_name = "PROFILE", requires = "leases", value_parser = ["normal", "fast"])]
+    #[arg(long, value_name = "PROFILE", conflicts_with = "strict", value_parser = ["normal", "fast"])]
     pub(crate) timing: Option<String>,
     /// A line of `ctdb.tunables`, such as KeepaliveInterval=1; may be repeated.
     #[arg(long, value_name = "NAME=VALUE", value_parser = tunable)]
@@ -195,14 +198,9 @@ fn up(root: &Path, name: &str, shape: &Shape) -> Result<(), Failure> {
 impl Shape {
     /// Further arguments of each standind.
     pub(crate) fn arguments(&self) -> Vec<&str> {
-        let quorum = self.quorum.then_some("--quorum");
+        let quorum = self.quorum.then_some("--quorum").or(self.no_quorum.then_some("--no-quorum"));
         let timing = self.timing.iter().flat_map(|profile| ["--timing", profile]);
         quorum.into_iter().chain(timing).collect()
-    }
-
-    /// The same where every standind goes by leases.
-    pub(crate) fn quorum_arguments(&self) -> Vec<&str> {
-        if self.quorum { self.arguments() } else { vec!["--quorum"] }
     }
 
     /// The same for a bed; builds standind if it is wanted.

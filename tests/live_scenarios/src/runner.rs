@@ -57,7 +57,9 @@ pub(crate) fn play(
     slack: Span,
 ) -> Result<i32, Error> {
     announce(name, scenario, options, slack)?;
-    let bed = Testbed::up(name, options)?;
+    let mut bed = Testbed::up(name, options)?;
+    // These scenarios use CTDB's rules.
+    bed.set_arguments(&["--no-quorum"])?;
     let (client, observer) = (Client::start(&bed)?, Observer::allowing_split_brain(&bed)?);
     let bed = SharedBed::new(bed);
     let poller = StatePoller::new(&bed, &client, scenario);

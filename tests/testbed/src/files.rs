@@ -71,8 +71,9 @@ pub(crate) fn scripts(etc: &Path, program: &Program, arguments: &[String], more:
         io(&legacy, fs::remove_dir_all(&legacy))?;
     }
     make_folder(&legacy)?;
+    let is_other_mode = |argument: &String| argument == "--no-quorum" || argument.starts_with("--config");
     let by_leases =
-        matches!(program, Program::Standind { .. }) && arguments.iter().any(|one| one == "--quorum");
+        matches!(program, Program::Standind { strict: false, .. }) && !arguments.iter().any(is_other_mode);
     for name in program.scripts().iter().chain(by_leases.then_some(&"10.interface")).chain(more) {
         let link = legacy.join(format!("{name}.script"));
         io(&link, symlink(format!("{SCRIPTS}/{name}.script"), &link))?;

@@ -219,7 +219,7 @@ impl Testbed {
         }
     }
 
-    /// Gives every node's standind further arguments, such as `--quorum`, from its next start; a ctdbd gets none.
+    /// Gives every node's standind further arguments, such as `--no-quorum`, from its next start; a ctdbd gets none.
     ///
     /// # Errors
     ///

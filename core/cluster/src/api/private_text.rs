@@ -60,6 +60,7 @@ impl Status {
             shared_failures: _,
             standby_checks: _,
             stores_timed_drains: _,
+            no_leases: _,
         } = self;
         nodes.iter_mut().for_each(|node| of_node(node, visit));
         addresses.iter_mut().for_each(|address| of_address(address, visit));

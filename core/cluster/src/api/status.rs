@@ -31,6 +31,9 @@ pub struct Status {
     pub leader: Option<u32>,
     /// Whether this node has a lease from a majority; none under CTDB's rules, which need no majority.
     pub majority: Option<bool>,
+    /// Under CTDB's rules: why this node uses no leases, so that split brain is possible.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub no_leases: Option<String>,
     /// Whether no node has a majority, as far as this one can tell, so that a quorum could be forced.
     pub quorum_lost: bool,
     /// Whether this node may serve without hearing its only fellow voter; none if the daemon does not say.

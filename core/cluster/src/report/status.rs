@@ -59,6 +59,7 @@ impl Overview<'_> {
         }
         let leader = self.quorum.leader().map(|leader| leader.0);
         let mut status = Status {
+            no_leases: None,
             this_node: self.quorum.me().0,
             leader: leader.filter(|leader| views.iter().any(|view| view.name.number == *leader)),
             majority: Some(self.quorum.leases().lease_end().is_some()),

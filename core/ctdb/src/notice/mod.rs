@@ -326,8 +326,8 @@ notices! {
         "with {addresses} public addresses and {nodes} nodes, CTDB's rules apply, and a partition can cause split brain: \
          majority leases support 5000 addresses, 1700 scattered IPv6 addresses, and 256 nodes";
     /// This node stops, and the remaining ones are no majority, so they serve nothing. Start a node, or use `--no-quorum`.
-    "majority-ends" Warn MajorityEnds { left: u32, nodes: u32 } [left, nodes] =>
-        "this stop leaves {left} of {nodes} nodes, which is no majority, so no address will be served: start another node, \
+    "stop-ends-quorum" Warn StopEndsQuorum { left: u32, voters: u32 } [left, voters] =>
+        "this stop leaves {left} of {voters} nodes, which is no majority, so no address will be served: start another node, \
          or restart the remaining ones with --no-quorum (STANDIN_NO_QUORUM=1), which permits split brain";
 }
 

@@ -34,8 +34,11 @@ pub(crate) struct Rehearse {
     /// Rehearse the CTDB configuration in this directory instead
     #[arg(long, value_name = "DIR", conflicts_with = "file")]
     base: Option<PathBuf>,
-    /// With --base: the daemons run with --quorum
+    /// With --base: the cluster follows CTDB's rules, because a node runs ctdbd or `standind --no-quorum`
     #[arg(long, requires = "base")]
+    no_quorum: bool,
+    /// With --base: the cluster uses majority leases, which is the default for three or more nodes
+    #[arg(long, requires = "base", conflicts_with = "no_quorum")]
     quorum: bool,
     /// Start from the cluster's current state: its active configuration, and nodes that are down, unhealthy or drained
     #[arg(long)]
@@ -93,7 +96,7 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
     }
     let mut daemon = args.live.then(|| Client::open(socket)).transpose()?;
     let now = daemon.as_mut().map(Client::status).transpose()?;
-    let quorum = args.quorum || now.as_ref().is_some_and(|now| now.majority.is_some());
+    let quorum = args.quorum || (!args.no_quorum && now.as_ref().is_none_or(|now| now.majority.is_some()));
     let has_file = now.as_ref().is_some_and(|now| now.config_file.is_some());
     // The scenario's title names the cluster on the pages.
     let titled = |path: &Path, mut cluster: Rehearsal| {

@@ -295,7 +295,7 @@ impl Rehearsal {
         config.all_checks_mut().for_each(|check| check.invert = false);
     }
 
-    /// What a cluster by CTDB's own files does, if its daemons run with `--quorum` or without.
+    /// What a cluster by CTDB's own files does, if its daemons support majority leases or not.
     ///
     /// # Errors
     /// What is wrong with a file.
@@ -341,10 +341,11 @@ impl Rehearsal {
         new.checks = vec![("monitor".to_owned(), every)];
         new.assume("each host has separate cables for the nodes' network and for clients");
         new.assume("every node has this host's files, and event scripts succeed");
-        if quorum {
+        if quorum && new.nodes.len() > 2 && conf.failover_disabled != Some(true) {
             new.set("quorum", 1);
+            new.assume("all nodes run standind with majority leases (otherwise add --no-quorum)");
         } else {
-            new.assume("the daemons run without `--quorum` (add --quorum if they use it)");
+            new.assume("the cluster follows CTDB's rules, without majority leases");
         }
         Ok(new)
     }

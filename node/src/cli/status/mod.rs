@@ -15,7 +15,9 @@ use super::{nodes, services, table, terminal};
 use crate::cluster::last_reload::{self, LastReload, pending_renumbering};
 use crate::cluster::report::json::{self, address_json};
 use crate::cluster::report::nodes::{address_checks, check_state};
-use crate::cluster::report::notes::{WITHOUT_QUORUM, dropped_lines, fences, majority, timing_advice};
+use crate::cluster::report::notes::{
+    dropped_lines, fences, majority, serving_without_majority, timing_advice, without_leases,
+};
 use crate::cluster::report::times;
 use crate::cluster::report::verdict::{Verdict, lacking, summary};
 use crate::cluster::report::{
@@ -56,8 +58,11 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         print_node_lists(status);
         table::say(NODE_NUMBERS);
         table::item(majority(status));
-        if status.majority.is_none() {
-            table::item(WITHOUT_QUORUM);
+        if let Some(warning) = without_leases(status) {
+            table::item(format_args!("Warning: {warning}"));
+        }
+        if let Some(step) = serving_without_majority(status) {
+            table::item(format_args!("Next step: {step}."));
         }
         advice.iter().for_each(|advice| table::paragraph(advice));
         beacons::lines(status).iter().for_each(table::item);

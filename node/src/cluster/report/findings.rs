@@ -25,6 +25,7 @@ pub(crate) fn all(now: &Status, on_disk: &OnDisk, key_advice: Option<String>) ->
     if now.majority == Some(false) {
         all.push(("Problem", Tone::Bad, notes::majority(now)));
     }
+    all.extend(notes::serving_without_majority(now).map(next_step));
     all.extend(
         advice.iter().map(|text| ("Advice", Tone::Warning, text.trim_start_matches("Note: ").to_owned())),
     );
@@ -47,6 +48,7 @@ pub(crate) fn all(now: &Status, on_disk: &OnDisk, key_advice: Option<String>) ->
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Tone::Good, text.trim_start_matches("Next step: ").to_owned()));
     }
+    all.extend(notes::without_leases(now).map(|text| ("Warning", Tone::Warning, text)));
     all.extend(remarks(now, key_advice).into_iter().map(|text| ("Note", Tone::Planned, text)));
     all
 }
@@ -123,9 +125,6 @@ fn of_nodes(now: &Status) -> Vec<Finding> {
 /// What is no problem by itself, but not as it should be either.
 fn remarks(now: &Status, key_advice: Option<String>) -> Vec<String> {
     let mut all = Vec::new();
-    if now.majority.is_none() {
-        all.push(notes::WITHOUT_QUORUM.trim_start_matches("Warning: ").to_owned());
-    }
     let has_partner_left = now.nodes.iter().any(|node| node.shut_down_unix_micros.is_some());
     if now.protected == Some(false)
         && now.majority == Some(true)

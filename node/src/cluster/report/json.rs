@@ -20,6 +20,9 @@ pub(crate) fn status(status: &Status, on_disk: &OnDisk, advice: &[String]) -> Va
         "key": key::to_json(status),
         "fence": status.node(status.this_node).map(fence_json),
     });
+    if let Some(why) = &status.no_leases {
+        object["no_leases"] = format!("split brain is possible, because {why}").into();
+    }
     if !status.knows_holders() {
         object["holders_unknown"] = true.into();
     }

@@ -36,7 +36,12 @@ pub(crate) fn result(status: &Status, on_disk: &OnDisk) -> (u8, &'static str, St
     let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
     let degraded = degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(status, node)));
     let warnings = troubles(status, on_disk);
-    (code, word, joined(headline.into_iter().chain(degraded).chain(warnings).chain(risks), "; "))
+    let no_leases = status.no_leases.iter().map(|why| format!("split brain is possible, because {why}"));
+    (
+        code,
+        word,
+        joined(headline.into_iter().chain(degraded).chain(warnings).chain(risks).chain(no_leases), "; "),
+    )
 }
 
 /// The served addresses whose service has failed, or has been starting for too long.

@@ -4,9 +4,21 @@ use standin_cluster::{Status, Warning};
 
 use super::{beacons, forced_quorum, node_lists};
 
-/// Advice for a cluster that follows CTDB's rules. It does not affect the exit status.
-pub(crate) const WITHOUT_QUORUM: &str = "Warning: unless all nodes (at least three) run standind with --quorum, the addresses of \
-    a lost host are down for about 27 s (with default tunables), and a partition can cause split brain.";
+/// The warning for a node that follows CTDB's rules. It does not affect the exit status.
+pub(crate) fn without_leases(status: &Status) -> Option<String> {
+    let why = status.no_leases.as_ref()?;
+    Some(format!(
+        "split brain is possible, because {why}. The addresses of a lost host are down for about 27 s (with default tunables)."
+    ))
+}
+
+/// The remedy for a node in CTDB mode that has no majority.
+pub(crate) fn serving_without_majority(status: &Status) -> Option<&'static str> {
+    (status.majority == Some(false) && status.config_file.is_none()).then_some(
+        "start more nodes. If those are down for certain, restart this daemon with --no-quorum (STANDIN_NO_QUORUM=1), which \
+         permits split brain",
+    )
+}
 
 pub(crate) fn majority(status: &Status) -> String {
     let voters = || status.nodes.iter().filter(|node| node.votes);

@@ -105,6 +105,9 @@ fn sentence(status: &Status, level: Level) -> String {
             let up = counted(status.nodes.len(), "node is", "nodes are");
             match status.protected {
                 Some(true) => format!("{served}, {up} up, and the pair is protected by beacons."),
+                None if status.no_leases.is_some() => {
+                    format!("{served}, and {up} up, but split brain is possible.")
+                }
                 Some(false) | None => format!("{served}, and {up} up."),
             }
         }

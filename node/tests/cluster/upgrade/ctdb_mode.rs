@@ -106,6 +106,22 @@ fn slow_three_nodes_with_quorum() {
     upgrade_and_downgrade("up-q3", 3, &["--quorum"]);
 }
 
+/// Nodes of 0.8.0 need the option for what this build does by default.
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_node_without_options_joins_the_leases_of_0_8_0() {
+    let Some(mut cluster) = hosts("up-qjoin", vec![release(); 3], &["--quorum"]) else { return };
+    cluster.bed.start_all().unwrap();
+    settle(&cluster);
+
+    cluster.bed.set_arguments(&[]).unwrap();
+    restart_as(&mut cluster, 0, &standind());
+    for node in 0..cluster.bed.len() {
+        assert_eq!(status(&cluster.bed, node)["majority"], true);
+    }
+    cluster.assert_no_split_brain();
+}
+
 /// After each power loss, the majority consists of one node of each release.
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]

@@ -23,6 +23,11 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts all and waits until all is well.
     pub(crate) fn start(name: &str, arguments: &[&str]) -> Self {
+        Self::start_with(name, arguments, &[])
+    }
+
+    /// The same with these environment variables.
+    pub(crate) fn start_with(name: &str, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         ip("link set lo up");
         let mut cluster = Self { folder: Folder::new(&format!("command-{name}")), daemons: Vec::new() };
         for node in 0..3 {
@@ -36,7 +41,7 @@ impl Cluster {
             cluster.folder.script(&format!("{node}/events/legacy/50.disk.script"), "exit 0");
             let mut command = Command::new(env!("CARGO_BIN_EXE_standind"));
             command.env("CTDB_TEST_MODE", "yes").env("CTDB_BASE", &base).env_remove("CTDB_SOCKET");
-            command.arg("--foreground").args(arguments).stdin(Stdio::null());
+            command.arg("--foreground").args(arguments).envs(variables.iter().copied()).stdin(Stdio::null());
             command.arg("--metrics").arg(format!("127.0.0.{}:4380", node + 1));
             command.stderr(fs::File::create(base.join("log")).unwrap());
             let daemon = Process::start(&mut command);

@@ -13,7 +13,7 @@ use self::metrics::Prometheus;
 #[test]
 fn status_tells_who_serves_what_and_what_is_out() {
     in_namespace(|| {
-        let mut cluster = Cluster::start("status", &[]);
+        let mut cluster = Cluster::start("status", &["--no-quorum"]);
         let said = cluster.standin(1, "status");
         assert_eq!(said.status, 0, "{}{}", said.out, said.err);
         assert!(said.out.ends_with("\nCluster healthy.\n"), "{}", said.out);
@@ -36,11 +36,14 @@ fn status_tells_who_serves_what_and_what_is_out() {
                 "problems": [],
             })
         };
+        let warning = "split brain is possible, because this node runs with --no-quorum, STANDIN_NO_QUORUM=1 or --strict";
+        assert!(said.out.contains("Warning: split brain is possible"), "{}", said.out);
         let expected = json!({
             "version": 1,
             "well": true,
             "this_node": 1,
             "majority": null,
+            "no_leases": warning,
             "nodes": [node(0), node(1), node(2)],
             "addresses": [null, null, null],
             "unserved": [],
@@ -51,7 +54,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
         });
         assert_eq!(status, expected);
         let said = cluster.standin(1, "status --nagios");
-        assert_eq!((said.status, said.out.as_str()), (0, "OK: 3 addresses are served\n"));
+        assert_eq!((said.status, said.out), (0, format!("OK: 3 addresses are served; {warning}\n")));
         assert!(leader.is_some());
         assert_eq!(cluster.json(0, "addresses"), json!({ "version": 1, "addresses": held }));
         let of = |address: &str, node: &Value| json!({ "address": address, "node": node });
@@ -73,7 +76,7 @@ fn status_tells_who_serves_what_and_what_is_out() {
 #[test]
 fn each_node_sees_the_majority_that_is_there() {
     in_namespace(|| {
-        let mut cluster = Cluster::start("majority", &["--quorum"]);
+        let mut cluster = Cluster::start("majority", &[]);
         wait_until("each node sees it", || {
             (0..3).all(|node| cluster.json(node, "status")["majority"] == true)
         });
@@ -100,6 +103,16 @@ fn each_node_sees_the_majority_that_is_there() {
             wait_until("each address is an alert", || prometheus.query(alerts).len() == 3);
         }
     });
+}
+
+#[test]
+fn the_variable_turns_leases_off_unless_the_flag_asks_for_them() {
+    for (arguments, majority) in [(&[][..], Value::Null), (&["--quorum"], Value::Bool(true))] {
+        in_namespace(move || {
+            let cluster = Cluster::start_with("variable", arguments, &[("STANDIN_NO_QUORUM", "1")]);
+            assert_eq!(cluster.json(0, "status")["majority"], majority);
+        });
+    }
 }
 
 #[test]
@@ -160,12 +173,12 @@ fn drained_nodes_and_moved_addresses_are_where_they_were_sent() {
 
 #[test]
 fn the_record_says_why_an_address_moved_also_after_a_restart() {
-    record_says_why("why", &[]);
+    record_says_why("why", &["--no-quorum"]);
 }
 
 #[test]
 fn the_record_says_why_an_address_moved_by_leases() {
-    record_says_why("why-leases", &["--quorum"]);
+    record_says_why("why-leases", &[]);
 }
 
 fn record_says_why(name: &'static str, arguments: &'static [&'static str]) {
@@ -213,7 +226,7 @@ fn record_says_why(name: &'static str, arguments: &'static [&'static str]) {
 #[test]
 fn a_file_is_checked_and_planned_before_it_is_read() {
     in_namespace(|| {
-        let mut cluster = Cluster::start("plan", &[]);
+        let mut cluster = Cluster::start("plan", &["--no-quorum"]);
         let holders = || [0, 1, 2].map(|at| cluster.json(0, "addresses")["addresses"][at]["node"].as_u64());
         let node = holders().map(|node| format!("127.0.0.{}", node.unwrap() + 1));
         let other = node[2].as_str();
@@ -273,7 +286,7 @@ fn a_file_is_checked_and_planned_before_it_is_read() {
 #[test]
 fn a_plan_leaves_addresses_where_operators_moved_them() {
     in_namespace(|| {
-        let cluster = Cluster::start("plan-moved", &["--quorum"]);
+        let cluster = Cluster::start("plan-moved", &[]);
         let section = |last: u8| {
             format!(
                 "[[address]]\naddress = '192.168.100.{last}/24'\ninterface = 'lo'\nprefer = ['127.0.0.1']\n"

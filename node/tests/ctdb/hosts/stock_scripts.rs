@@ -1,11 +1,11 @@
-//! CTDB's own event scripts that change routes, with and without `--quorum`.
+//! CTDB's own event scripts that change routes, with and without leases.
 
 use standin_testbed::{Network, Options};
 
 use super::{Hosts, NODES, wait_for};
 use crate::common::bed::{others, standind};
 
-const MODES: [(&str, &[&str]); 2] = [("ctdb", &[]), ("quorum", &["--quorum"])];
+const MODES: [(&str, &[&str]); 2] = [("ctdb", &["--no-quorum"]), ("quorum", &[])];
 
 /// A cluster with one more script, on whose nodes `setup` has run.
 fn cluster(name: &str, arguments: &[&str], script: &'static str, setup: &str) -> Option<Hosts> {

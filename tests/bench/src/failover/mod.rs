@@ -55,7 +55,7 @@ pub(crate) struct Args {
     /// Number of busy-looping processes to run meanwhile.
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u16).range(..=1_000))]
     busy: u16,
-    /// Measure standind --quorum, standind, standind --strict, ctdbd, keepalived (with an advert a second, its
+    /// Measure standind, standind --no-quorum, standind --strict, ctdbd, keepalived (with an advert a second, its
     /// default, and with ten) and what `standin import` makes of keepalived's files beside each other, each in a
     /// cluster of its own, all at once.
     #[arg(long, conflicts_with_all = ["program", "strict", "ctdbd"])]
@@ -176,8 +176,8 @@ fn beside(args: &Args, options: &Options) -> Result<i32, Failure> {
     let programs = [
         ("ctdbd", all(&|_| Program::Ctdbd), vec![]),
         ("strict", all(&strictly), vec![]),
-        ("standind", all(&Program::clone), vec![]),
-        ("quorum", all(&Program::clone), args.shape.quorum_arguments()),
+        ("no-quorum", all(&Program::clone), vec!["--no-quorum"]),
+        ("standind", all(&Program::clone), args.shape.arguments()),
         ("vrrp", keepalived(1_000), vec![]),
         ("vrrp-fast", keepalived(100), vec![]),
         ("imported", all(&Program::clone), vec![]),

@@ -14,7 +14,7 @@ impl Ctdb {
 
         let left = leases.others().filter(|voter| self.hears(now, Pnn(voter.0))).count();
         if self.goes_by_leases() && left + 1 == leases.quorum() {
-            out.notice(Notice::MajorityEnds { left: left as u32, nodes: leases.voters().len() as u32 });
+            out.notice(Notice::StopEndsQuorum { left: left as u32, voters: leases.voters().len() as u32 });
         }
     }
 }

@@ -2,8 +2,8 @@
 //! is restarted, and the other nodes follow it.
 
 use standin_base::time::Instant;
+use standin_leases::Members;
 use standin_leases::lists::exceeded_limit;
-use standin_leases::members::Members;
 
 use super::super::{Ctdb, Out};
 use super::majority::voters_of;

@@ -35,6 +35,7 @@ struct NodeReplies {
 struct HostState {
     other_holders: Vec<OtherHolder>,
     hanging_lock: Option<String>,
+    no_leases: Option<String>,
     scripts_with_records: Vec<String>,
 }
 
@@ -87,6 +88,11 @@ pub(super) fn read(connection: &mut Connection) -> Outcome<Status> {
     }
     let leader = own.and_then(|own| own.leader).map(|leader| leader.0);
     status.leader = leader.filter(|leader| status.node(*leader).is_some_and(|node| node.up));
+    if status.majority.is_none() {
+        let reason = replies.get(&status.this_node).and_then(|own| own.host.no_leases.clone());
+        status.no_leases =
+            Some(reason.unwrap_or_else(|| "this node's daemon uses no majority leases".to_owned()));
+    }
     status.addresses = addresses(&replies);
     status.warnings = warnings(&status, &replies);
     Ok(status)

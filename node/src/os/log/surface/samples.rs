@@ -108,7 +108,7 @@ enums! {
         VotersInSteps { changes }, ServedByLeases { at }, ServedElsewhere { at }, NodesWait { at },
         NodesNotKept { error }, LeftCluster, LeasesOff { without }, LeasesOn, HandingOver { held, ban },
         LockHangs { lock }, QuorumOff { seconds }, ObsoleteVersion { at }, TakeipQueued { address },
-        ReleaseipOverdue { address, pnn, limit }, TooLargeForLeases { addresses, nodes }, MajorityEnds { left, nodes };
+        ReleaseipOverdue { address, pnn, limit }, TooLargeForLeases { addresses, nodes }, StopEndsQuorum { left, voters };
     ctdb::notice::AddRefused => Duplicate, NoInterface, Malformed, TooMany, NodesOwn;
     ctdb::notice::AddressFault => Missing, Foreign, Unassigned, Abandoned, Outdated;
     ctdb::notice::BanCause => Told(what), Conflict, ElectionLock, RecoveryLock;
