@@ -59,7 +59,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         table::say(NODE_NUMBERS);
         table::item(majority(status));
         if let Some(warning) = without_leases(status) {
-            table::item(format_args!("Warning: {warning}"));
+            table::item(format_args!("Warning: {warning}."));
         }
         if let Some(step) = serving_without_majority(status) {
             table::item(format_args!("Next step: {step}."));

@@ -48,7 +48,7 @@ pub(crate) fn all(now: &Status, on_disk: &OnDisk, key_advice: Option<String>) ->
     for text in services::holder_check_advice(now) {
         all.push(("Next step", Tone::Good, text.trim_start_matches("Next step: ").to_owned()));
     }
-    all.extend(notes::without_leases(now).map(|text| ("Warning", Tone::Warning, text)));
+    all.extend(notes::without_leases(now).map(|text| ("Warning", Tone::Warning, format!("{text}."))));
     all.extend(remarks(now, key_advice).into_iter().map(|text| ("Note", Tone::Planned, text)));
     all
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use standin_cluster::{AddressStatus, NodeStatus, Problem, Risk, Status, Warning};
 
 use super::nodes::address_checks;
-use super::{OnDisk, forced_quorum, is_paused, key, next_steps, nodes, times, troubles};
+use super::{OnDisk, forced_quorum, is_paused, key, next_steps, nodes, notes, times, troubles};
 
 /// All but each address's `last_move`, which may have to be read from the stored history.
 pub(crate) fn status(status: &Status, on_disk: &OnDisk, advice: &[String]) -> Value {
@@ -20,8 +20,8 @@ pub(crate) fn status(status: &Status, on_disk: &OnDisk, advice: &[String]) -> Va
         "key": key::to_json(status),
         "fence": status.node(status.this_node).map(fence_json),
     });
-    if let Some(why) = &status.no_leases {
-        object["no_leases"] = format!("split brain is possible, because {why}").into();
+    if let Some(warning) = notes::without_leases(status) {
+        object["no_leases"] = warning.into();
     }
     if !status.knows_holders() {
         object["holders_unknown"] = true.into();

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use standin_cluster::{NodeStatus, Problem, ServiceOutage, Status};
 
 use super::verdict::activity;
-use super::{OnDisk, nodes, troubles};
+use super::{OnDisk, nodes, notes, troubles};
 use crate::config::words::{counted, joined};
 
 /// The exit status, its word, and the text.
@@ -36,7 +36,7 @@ pub(crate) fn result(status: &Status, on_disk: &OnDisk) -> (u8, &'static str, St
     let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
     let degraded = degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(status, node)));
     let warnings = troubles(status, on_disk);
-    let no_leases = status.no_leases.iter().map(|why| format!("split brain is possible, because {why}"));
+    let no_leases = notes::without_leases(status);
     (
         code,
         word,

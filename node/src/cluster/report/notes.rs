@@ -6,10 +6,7 @@ use super::{beacons, forced_quorum, node_lists};
 
 /// The warning for a node that follows CTDB's rules. It does not affect the exit status.
 pub(crate) fn without_leases(status: &Status) -> Option<String> {
-    let why = status.no_leases.as_ref()?;
-    Some(format!(
-        "split brain is possible, because {why}. The addresses of a lost host are down for about 27 s (with default tunables)."
-    ))
+    status.no_leases.as_ref().map(|why| format!("split brain is possible, because {why}"))
 }
 
 /// The remedy for a node in CTDB mode that has no majority.

@@ -26,12 +26,8 @@ impl Quorum {
             return;
         }
 
-        let connected = 1 + peers().filter(|pnn| daemon.lease_words.uses_leases(*pnn)).count();
-        // Heartbeats can pass where a connection fails.
-        let has_lease = self.leases.is_active(now)
-            && self.leases.majority_is_live(now)
-            && self.leases.all_use_leases(now);
-        if connected >= self.leases.quorum() || has_lease {
+        let with_leases = 1 + peers().filter(|pnn| daemon.lease_words.uses_leases(now, *pnn)).count();
+        if with_leases >= self.leases.quorum() {
             daemon.start_up(now, via.out);
         }
     }
@@ -43,6 +39,7 @@ impl Daemon {
         // The kernel also accepts a connection for a daemon that hangs, which never connects in return.
         let is_running =
             self.links.outgoing(pnn).is_some() && !self.links.is_unanswered(pnn, now, SAID_WITHIN);
-        self.lease_words.lacks_leases(pnn) || (is_running && !self.lease_words.knows_leases(pnn))
+        let words = &self.lease_words;
+        words.lacks_leases(pnn) || (is_running && !words.knows_leases(pnn) && !words.uses_leases(now, pnn))
     }
 }

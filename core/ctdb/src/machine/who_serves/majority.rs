@@ -374,6 +374,9 @@ impl Quorum {
             self.releases.record(via.now, from, &said.message, releasing, known, timing.lease);
             via.daemon.poll_takes(via.now, via.out, &self.releases);
         }
+        if let Message::Heartbeat { asks, .. } = said.message {
+            via.daemon.lease_words.note_request(via.now, from, asks);
+        }
         self.input(via, Input::Heard(said.from, said.message));
         // What it has is what the tools are told.
         if let Some(report) = self.leases.report_of(said.from).filter(|_| says) {

@@ -26,7 +26,9 @@ pub enum NoLeases {
 impl fmt::Display for NoLeases {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::FailoverDisabled => f.write_str("ctdb.conf disables failover"),
+            Self::FailoverDisabled => {
+                f.write_str("ctdb.conf disables failover, so this daemon does not control the addresses")
+            }
             Self::TooLarge => {
                 f.write_str("there are more public addresses or nodes than majority leases support")
             }

@@ -13,7 +13,7 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 use standin_leases::clock_rate::{ClockRate, SAID_EVERY};
-use standin_leases::timing::Timing;
+use standin_leases::timing::{EXTERNAL_GRANT, Timing};
 
 use super::super::super::notice::Notice;
 use super::super::super::types::{Pnn, SrvId};
@@ -140,6 +140,9 @@ struct Peer {
     word: Option<Word>,
     /// A heartbeat has come since: it knows leases, though its word may take long on a bad network.
     beats: bool,
+    /// When its last heartbeat came, unless it followed CTDB's rules then.
+    #[cfg_attr(feature = "serde", serde(default))]
+    requested_lease: Option<Instant>,
     /// How many heartbeats have come.
     #[cfg_attr(feature = "serde", serde(default))]
     heartbeats: u64,
@@ -193,9 +196,19 @@ impl LeaseWords {
         self.peers.get(&pnn).and_then(|peer| peer.word).is_some_and(|word| !word.withdrawn)
     }
 
-    /// Whether a connected node uses leases, and knows of no node that lacks them.
-    pub(super) fn uses_leases(&self, pnn: Pnn) -> bool {
-        self.peers.get(&pnn).and_then(|peer| peer.word).is_some_and(|word| !word.mixed && !word.by_ctdb)
+    /// Whether a node uses leases, and knows of no node that lacks them. Until it is connected, which can take seconds
+    /// after a reboot, its heartbeats tell.
+    pub(super) fn uses_leases(&self, now: Instant, pnn: Pnn) -> bool {
+        let Some(peer) = self.peers.get(&pnn) else { return false };
+        match peer.word {
+            Some(word) => !word.mixed && !word.by_ctdb,
+            None => peer.requested_lease.is_some_and(|at| now.since(at) < SAID_WITHIN),
+        }
+    }
+
+    /// A node's heartbeat requests a grant of this length.
+    pub(super) fn note_request(&mut self, now: Instant, from: Pnn, grant: Duration) {
+        self.peers.entry(from).or_default().requested_lease = (grant < EXTERNAL_GRANT).then_some(now);
     }
 
     /// Whether a node lacked leases when it was last connected.
