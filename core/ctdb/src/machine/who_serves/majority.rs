@@ -266,7 +266,7 @@ impl Ctdb {
             return;
         }
         if self.daemon.knows_leases() && !self.fit_leases(now, out) {
-            return self.daemon.end_late_moves(now, out);
+            return self.daemon.end_waits_of_leases(now, out, &PeerReleases::default());
         }
 
         let daemon = &mut self.daemon;
@@ -299,10 +299,7 @@ impl Ctdb {
         quorum.offer(via);
         if quorum.choose_rules(via, self.recovery.is_moving_addresses()) {
             via.daemon.reconciler.reset();
-            // Tools that wait for a move by lease get their answer.
-            via.daemon.end_late_moves(now, via.out);
-            via.daemon.poll_takes(now, via.out, &quorum.releases);
-            via.daemon.poll_leaders_requests(now, via.out);
+            via.daemon.end_waits_of_leases(now, via.out, &quorum.releases);
             quorum.input(via, Input::Wake);
             return quorum.look_for_silent(via);
         }
@@ -526,6 +523,13 @@ impl Quorum {
 }
 
 impl Daemon {
+    /// CTDB's rules apply: tools, events and leaders that still wait for a move by leases get their turn.
+    fn end_waits_of_leases(&mut self, now: Instant, out: Out<'_>, releases: &PeerReleases) {
+        self.end_late_moves(now, out);
+        self.poll_takes(now, out, releases);
+        self.poll_leaders_requests(now, out);
+    }
+
     /// This node is one of two that serve by CTDB's rules: nodes with a longer nodes file wait meanwhile.
     fn leases_heard_by_two(&mut self, now: Instant, out: Out<'_>, peer: SocketAddr, message: &Message) {
         let Message::Heartbeat { report, asks, .. } = message else { return };
