@@ -115,6 +115,9 @@ pub struct Config {
     /// There are more public addresses or nodes than leases support.
     #[cfg_attr(feature = "serde", serde(default))]
     pub exceeds_leases: bool,
+    /// The event script because of which [`quorum`](Self::quorum) is none: it adds public addresses itself.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub address_script: Option<Box<str>>,
     /// A bug planted on purpose.
     pub plants: Plants,
     /// A bug planted on purpose in the leases.
@@ -165,6 +168,7 @@ impl Default for Config {
             quorum: None,
             requires_leases: false,
             exceeds_leases: false,
+            address_script: None,
             plants: Plants::default(),
             lease_plants: standin_leases::Plants::default(),
         }

@@ -124,7 +124,7 @@ struct Arguments {
     no_quorum: bool,
 
     /// Use majority leases once three or more nodes all run standind, which is the default. Overrides STANDIN_NO_QUORUM,
-    /// and refuses more public addresses than leases support
+    /// applies even if an event script adds addresses itself, and refuses more public addresses than leases support
     #[arg(long, conflicts_with_all = ["strict", "no_quorum"], help_heading = CTDB)]
     quorum: bool,
 

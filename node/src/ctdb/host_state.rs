@@ -53,7 +53,7 @@ impl HostAnswers for HostFiles {
             let other_holders = self.net.as_ref().map(Net::other_holders).unwrap_or_default();
             let hanging_lock = lock(&self.hanging_lock).clone();
             let scripts_with_records = lock(&self.late_scripts).clone();
-            let no_leases = lock(&self.no_leases).map(|why| why.to_string());
+            let no_leases = lock(&self.no_leases).as_ref().map(ToString::to_string);
             let state = HostState { other_holders, hanging_lock, scripts_with_records, no_leases };
             return Some(serde_json::to_vec(&state).map_err(|_| FileError::Missing));
         }

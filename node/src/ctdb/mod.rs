@@ -1,6 +1,7 @@
 //! In ctdbd's place: its start, its files and paths, its event socket, and what its machine has the
 //! host do.
 
+mod address_scripts;
 pub mod eventd;
 mod fencing;
 pub mod host_state;

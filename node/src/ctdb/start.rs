@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::AsFd as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Instant;
@@ -16,7 +16,7 @@ use standin_ctdb::config::{Config, Databases, Fixes};
 use standin_ctdb::files::ctdb_conf::{self, LogLocation};
 use standin_ctdb::files::public_addresses::PublicAddresses;
 use standin_ctdb::notice::Notice;
-use standin_ctdb::{Ctdb, Order};
+use standin_ctdb::{Ctdb, NoLeases, Order};
 use standin_leases::lists::SERVED_MAX;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::unix::pipe::Receiver;
@@ -29,7 +29,7 @@ use super::moves::{self, MoveRecord};
 use super::paths::Paths;
 use super::records::{LateScripts, Watch};
 use super::settings::{self, Settings};
-use super::{CtdbHostOps, eventd, log_level, startup_checks};
+use super::{CtdbHostOps, address_scripts, eventd, log_level, startup_checks};
 use crate::clock::Clock;
 use crate::net::fence::{LeaseOptions, Lifetimes};
 use crate::net::guard::Guard;
@@ -74,9 +74,9 @@ pub struct StartOptions {
 pub enum Quorum {
     /// CTDB's rules always apply.
     Off,
-    /// CTDB's rules apply if there are more public addresses than leases support.
+    /// CTDB's rules apply if there are more public addresses than leases support, or if a script adds them itself.
     IfPossible(LeaseOptions),
-    /// More public addresses than leases support are an error.
+    /// More public addresses than leases support are an error, and scripts are not examined.
     Required(LeaseOptions),
 }
 
@@ -197,6 +197,15 @@ fn lease_options(
     }
 
     config.requires_leases = matches!(quorum, Quorum::Required(_));
+    if !config.requires_leases
+        && let Some(script) = address_scripts::find(Path::new(&*config.events))
+    {
+        let script = settings::text_of(&script);
+        warnings.push(NoLeases::Script(script.clone()).to_string());
+        config.address_script = Some(script);
+        return Ok(None);
+    }
+
     let timing = match startup_checks::served_by_leases(config) {
         // A witness knows no address, and waits for nodes that may have all there can be.
         Ok(0) => options.timing.waiting_for(SERVED_MAX),

@@ -169,6 +169,30 @@ fn the_stop_that_ends_the_majority_names_a_remedy_that_works() {
 }
 
 #[test]
+fn a_script_that_adds_addresses_itself_keeps_working() {
+    if !test_has(usable().and_then(|()| has_ctdb())) {
+        return;
+    }
+    let bed = Testbed::up(&unique("q-script"), &Options::new(NODES, &standind())).unwrap();
+    let client = Client::start(&bed).unwrap();
+    // `Testbed::start` would replace the scripts.
+    let start = format!(
+        r"set -e; mkdir -p /etc/ctdb/events/legacy; script=/etc/ctdb/events/legacy/20.own.script
+        printf '#!/bin/sh\n[ $1 != takeip ] || ip addr add $3/$4 dev $2\n' >$script; chmod +x $script
+        {} --base /etc/ctdb --background",
+        env!("CARGO_BIN_EXE_standind")
+    );
+    for node in ALL {
+        let started = bed.shell(node, &start).unwrap();
+        assert!(started.ok(), "{started:?}");
+    }
+    served_by_each(&client, &ALL, BACK);
+
+    let status = status(&bed, 0);
+    assert!(status["no_leases"].as_str().is_some_and(|why| why.contains("20.own.script")), "{status}");
+}
+
+#[test]
 fn leases_come_and_go_node_by_node() {
     let Some(mut cluster) = Cluster::running(&Program::Ctdbd, "q-roll", &[]) else { return };
     for program in [standind(), Program::Ctdbd] {

@@ -1,5 +1,6 @@
 //! Why a node follows CTDB's rules, under which split brain is possible.
 
+use alloc::boxed::Box;
 use core::fmt;
 
 use super::super::Ctdb;
@@ -7,12 +8,14 @@ use super::majority::voters_of;
 use crate::types::Pnn;
 
 /// The reason why a node uses no leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoLeases {
     /// `ctdb.conf` disables failover.
     FailoverDisabled,
     /// This node has more public addresses or nodes than leases support.
     TooLarge,
+    /// This event script adds public addresses itself.
+    Script(Box<str>),
     /// The operator has turned them off on this node.
     TurnedOff,
     /// One or two nodes have no majority that survives a loss.
@@ -35,6 +38,10 @@ impl fmt::Display for NoLeases {
             Self::TurnedOff => {
                 f.write_str("this node runs with --no-quorum, STANDIN_NO_QUORUM=1 or --strict")
             }
+            Self::Script(path) => write!(
+                f,
+                "{path} adds addresses itself, which rules out majority leases (leave that to standind, or use --quorum)"
+            ),
             Self::TooFewNodes => f.write_str("majority leases need at least three nodes"),
             Self::Node(Pnn(number)) => {
                 write!(f, "node {number} runs ctdbd, or standind without majority leases")
@@ -58,6 +65,8 @@ impl Ctdb {
             NoLeases::FailoverDisabled
         } else if daemon.config.exceeds_leases {
             NoLeases::TooLarge
+        } else if let Some(path) = &daemon.config.address_script {
+            NoLeases::Script(path.clone())
         } else if !daemon.knows_leases() {
             NoLeases::TurnedOff
         } else if voters().count() < 3 {
