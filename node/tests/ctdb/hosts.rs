@@ -274,7 +274,7 @@ fn slow_ctdbd_announces_what_it_keeps_after_a_partition() {
 }
 
 #[test]
-fn log_and_status_name_a_hanging_lock_and_the_missing_quorum() {
+fn log_and_status_name_a_hanging_lock() {
     if !test_has(usable().and_then(|()| has_ctdb())) {
         return;
     }
@@ -287,7 +287,5 @@ fn log_and_status_name_a_hanging_lock_and_the_missing_quorum() {
     let named = "the cluster lock !/bin/sleep 600 does not answer";
     wait_for("the status names the lock", || status().contains(named));
     wait_for("the log names the lock", || log(&bed, 0).contains(&format!("lock-hangs {named}")));
-    for text in [status(), log(&bed, 0)] {
-        assert!(text.contains("three") && text.contains("split brain"), "{text}");
-    }
+    assert!(!status().contains("split brain"), "a single node cannot have one: {}", status());
 }

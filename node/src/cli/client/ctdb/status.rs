@@ -88,7 +88,7 @@ pub(super) fn read(connection: &mut Connection) -> Outcome<Status> {
     }
     let leader = own.and_then(|own| own.leader).map(|leader| leader.0);
     status.leader = leader.filter(|leader| status.node(*leader).is_some_and(|node| node.up));
-    if status.majority.is_none() {
+    if status.majority.is_none() && status.nodes.len() > 1 {
         let reason = replies.get(&status.this_node).and_then(|own| own.host.no_leases.clone());
         status.no_leases =
             Some(reason.unwrap_or_else(|| "this node's daemon uses no majority leases".to_owned()));
