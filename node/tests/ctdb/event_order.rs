@@ -23,8 +23,7 @@ impl Cluster {
         if !test_has(usable().and_then(|()| has_ctdb())) {
             return None;
         }
-        let mut bed = Testbed::up(&unique(name), &Options::new(NODES, &standind())).unwrap();
-        bed.set_arguments(&["--quorum"]).unwrap();
+        let bed = Testbed::up(&unique(name), &Options::new(NODES, &standind())).unwrap();
         bed.start_all().unwrap();
         let journal = bed.root(0).unwrap().join("run/shared/journal");
         let hold = journal.with_file_name("hold");
