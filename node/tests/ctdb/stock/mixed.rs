@@ -60,6 +60,17 @@ fn two_standind_beside_one_ctdbd() {
 }
 
 #[test]
+fn addresses_that_leases_have_placed_move_to_a_ctdbd_that_starts_later() {
+    let cluster = Cluster::new("later", [Program::Ours, Program::Stock, Program::Ours]);
+    cluster.start(0);
+    cluster.start(2);
+    cluster.wait("served by leases", |it| it.is_served_by(&[0, 2], &[0, 2]));
+
+    cluster.start(1);
+    wait_whole(&cluster, "served by all", &ALL);
+}
+
+#[test]
 fn three_standind() {
     lives(&Cluster::new("three", [Program::Ours; 3]), &[0, 1, 2]);
 }

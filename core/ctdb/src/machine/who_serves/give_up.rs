@@ -4,6 +4,7 @@
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::host::Fact;
 use standin_base::time::Instant;
 
 use super::super::super::context::{Cx, cx};
@@ -155,6 +156,13 @@ impl Daemon {
         address: IpAddr,
         holder: Option<Pnn>,
     ) -> Answer {
+        if self.config.test_mode && self.knows_leases() {
+            // Leases may have recorded the address as present, and no kernel will report that it is gone.
+            for place in self.kernel.places_of(address) {
+                self.kernel.apply(&Fact::Vanished(place));
+            }
+        }
+
         let still_there = self.kernel.holds(address);
         let me = self.state.own();
         let waiting: Vec<_> = self.releases.extract_if(.., |(of, ..)| *of == address).collect();
