@@ -73,7 +73,8 @@ const COMMANDS: &[(usize, &str, Same)] = &[
     (0, "ifaces", All),
     (0, "-X ifaces", All),
     (0, "setifacelink lo down", All),
-    (0, "ifaces", All),
+    // With leases the addresses have left the interface by now.
+    (0, "ifaces", ButNumbers),
     (0, "status", ButNumbers),
     (0, "setifacelink lo up", All),
     (0, "setifacelink nonsense up", All),
