@@ -4,6 +4,7 @@
 use standin_base::time::Instant;
 use standin_leases::Members;
 use standin_leases::lists::exceeded_limit;
+use standin_leases::timing::Timing;
 
 use super::super::{Ctdb, Out};
 use super::majority::voters_of;
@@ -36,6 +37,17 @@ impl Ctdb {
             self.set_lease_timing(now, timing);
         }
         true
+    }
+
+    /// Leases last so from now on.
+    pub(in super::super) fn set_lease_timing(&mut self, now: Instant, timing: Timing) {
+        let timing = timing.waiting_for(self.daemon.addresses.iter().count());
+        if self.daemon.rules.timing().is_some_and(|known| known != timing) {
+            self.daemon.rules.set_timing(timing);
+            if let Some(quorum) = &mut self.quorum {
+                quorum.leases.set_timing(now, timing);
+            }
+        }
     }
 
     /// Deleted nodes count too, because they take up numbers.

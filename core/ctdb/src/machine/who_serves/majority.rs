@@ -183,17 +183,6 @@ impl Ctdb {
         Some(SocketAddr::new(own, self.daemon.config.port))
     }
 
-    /// Leases last so from now on.
-    pub(in super::super) fn set_lease_timing(&mut self, now: Instant, timing: Timing) {
-        let timing = timing.waiting_for(self.daemon.addresses.iter().count());
-        if self.daemon.rules.timing().is_some_and(|known| known != timing) {
-            self.daemon.rules.set_timing(timing);
-            if let Some(quorum) = &mut self.quorum {
-                quorum.leases.set_timing(now, timing);
-            }
-        }
-    }
-
     /// The kernel has dropped an announcement. If that goes on, the address is left to other nodes.
     pub(in super::super) fn announcement_dropped(&mut self, now: Instant, out: Out<'_>, address: IpAddr) {
         let (daemon, quorum) = (&mut self.daemon, self.quorum.as_ref());
