@@ -6,6 +6,7 @@ use standin_ctdb::config::Config;
 use standin_ctdb::types::{Pnn, RunState};
 use standin_ctdb::{NoLeases, Order};
 use standin_leases::timing::Timing;
+use standin_test_cluster::Host;
 
 use super::test_cluster::{FOUR, SECOND, TestCluster};
 
@@ -112,5 +113,5 @@ fn node_numbers_beyond_those_of_leases_mean_ctdbs_rules() {
     cluster.run(45 * SECOND);
 
     assert_eq!(cluster.machine(0).why_no_leases(), Some(NoLeases::TooLarge));
-    assert_eq!(cluster.hosts.iter().flat_map(|host| host.served()).count(), 4);
+    assert_eq!(cluster.hosts.iter().flat_map(Host::served).count(), 4);
 }

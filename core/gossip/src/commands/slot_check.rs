@@ -5,7 +5,7 @@
 //! when it learns of the new claim.
 
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
@@ -154,7 +154,7 @@ impl Gossip {
             for &harm in &harms {
                 call.out.notice(Notice::SlotRefused { slot, harm });
             }
-            let reasons: Vec<String> = harms.iter().map(|harm| harm.to_string()).collect();
+            let reasons: Vec<String> = harms.iter().map(ToString::to_string).collect();
             return refuse(format!("This witness refuses slot {slot}: {}", reasons.join(". Also, ")));
         }
 
