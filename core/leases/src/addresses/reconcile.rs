@@ -120,7 +120,7 @@ impl Reconciler {
         self.revision + self.dropped.revision()
     }
 
-    /// When [`poll`](Self::poll) or [`DroppedAnnouncements::poll`] has work.
+    /// When [`poll`](Self::poll) or `DroppedAnnouncements::poll` has work.
     #[inline]
     pub fn next_deadline(&self) -> Option<Instant> {
         if self.stuck.is_empty() && self.refusal_due.is_none() {
