@@ -37,7 +37,7 @@ pub(super) struct EventOrder {
     released: BTreeMap<(HostId, IpAddr), Moment>,
     /// The addresses that nodes have taken, and whose `takeip` is not queued yet.
     waits: BTreeMap<(HostId, IpAddr), Wait>,
-    /// Which hosts drop all datagrams. Their heartbeats go by TCP, but not at once.
+    /// Which hosts drop all datagrams. Their heartbeats use TCP after a delay.
     without_udp: Vec<bool>,
     damages_datagrams: bool,
     /// When one of those two last changed.

@@ -74,7 +74,7 @@ impl Daemon {
         }
     }
 
-    /// An operator wants an address here: the leader moves it, and `asker` is told when its `takeip` has ended.
+    /// An operator moves an address here. The leader assigns it, and `asker` gets its reply when `takeip` has ended.
     pub(in super::super) fn move_here(
         &mut self,
         now: Instant,

@@ -1,6 +1,6 @@
 //! Which rules say who serves a public address: CTDB's takeover runs, or the leases of a majority.
 //!
-//! Clusters in which only some nodes know leases. Beside stock ctdbd, or `standind --no-quorum`, all go by
+//! Clusters in which only some nodes support leases. Beside stock ctdbd, or `standind --no-quorum`, all follow
 //! CTDB's rules.
 //!
 //! A node that knows leases says so on its link to each node as soon as they are connected, and again when it has
