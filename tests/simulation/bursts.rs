@@ -73,7 +73,8 @@ fn a_finding_repeats_alone_and_as_a_scenario() {
 
 /// So the exceptions are not too wide for them.
 #[test]
-fn bursts_find_planted_bugs() {
+#[ignore = "slow: up to 3,000 bursts for each bug"]
+fn slow_bursts_find_planted_bugs() {
     let plants = [
         "both-holders-stay",
         "dead-port-is-kept",

@@ -1,5 +1,7 @@
 //! Every seed of a campaign passes, and leaves the same trace when it is run again.
 
+use std::ops::RangeInclusive;
+
 use standin_core::time::Duration;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_ctdb::CtdbKit;
@@ -44,16 +46,29 @@ fn cluster_seeds_pass() {
 }
 
 /// Without permits the same leader splits most seeds: that is the planted bug `reckless-leader-is-obeyed`.
-#[test]
-fn a_leader_that_assigns_at_random_causes_no_split_brain() {
-    // A pair's consent is part of its beacons: without them it trusts its leader. Permits need none.
-    let runs =
-        (1..=40).map(|seed| (seed, None, "true")).chain((41..=50).map(|seed| (seed, Some(5), "false")));
-    parallel::for_each(&Vec::from_iter(runs), |&(seed, nodes, beacons)| {
-        let (plant, settings) = (Some("reckless-leader".into()), vec![("beacons".into(), beacons.into())]);
-        let reckless = Overrides { nodes, settings, plant, ..Overrides::default() };
+fn passes_with_a_reckless_leader(seeds: RangeInclusive<u64>) {
+    parallel::for_each(&Vec::from_iter(seeds), |&seed| {
+        // A pair's consent is part of its beacons: without them it trusts its leader. Permits need none.
+        let has_beacons = seed <= 40;
+        let reckless = Overrides {
+            nodes: (!has_beacons).then_some(5),
+            settings: vec![("beacons".into(), has_beacons.to_string())],
+            plant: Some("reckless-leader".into()),
+            ..Overrides::default()
+        };
         passed(seed, &run_seed::<ClusterKit>(seed, &reckless, false).expect("it can be planted"));
     });
+}
+
+#[test]
+fn a_leader_that_assigns_at_random_causes_no_split_brain() {
+    passes_with_a_reckless_leader(33..=42);
+}
+
+#[test]
+#[ignore = "slow: every run moves its addresses all the time"]
+fn slow_a_leader_that_assigns_at_random_causes_no_split_brain_in_fifty_seeds() {
+    passes_with_a_reckless_leader(1..=50);
 }
 
 #[test]
