@@ -199,6 +199,9 @@ impl Leader {
             // The placement was made without this node, and would make it release what it has kept.
             self.goal_outdated |= self.goal.take().is_some();
         }
+        if known.is_some_and(|node| node.incarnation == Some(report.life) && report.order > node.accepted) {
+            self.record_progress(from);
+        }
         self.assignments.retain(|(member, incarnation), _| *member != from || *incarnation >= report.life);
         let lists = report.lists();
         let mut may_hold = lists.holds.clone();
@@ -263,6 +266,13 @@ impl Leader {
             .iter()
             .filter(|(_, node)| node.incarnation.is_some())
             .map(|(member, node)| (*member, &node.may_hold))
+    }
+
+    /// The latest assignment to the author of this report, if it has been sent and the report does not acknowledge it.
+    /// One that waits for an unreachable node can still be replaced without harm.
+    pub(super) fn assignment_in_flight(&self, member: Member, report: &Report) -> Option<&Addresses> {
+        let (number, addresses) = self.assignments.get(&(member, report.life))?.last()?;
+        (*number > report.order && self.sent.contains_key(&member)).then_some(addresses)
     }
 
     /// Records that `by` confirms the expiry of `of`. Returns whether a majority has.

@@ -1,9 +1,11 @@
 //! What a node does as the leader: runs the rounds of [`Leader`] and answers the caller's questions about the cluster.
 
 use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::sorted::difference;
 use standin_base::time::Instant;
 
 use super::holdings::Assignment;
@@ -36,6 +38,29 @@ impl Leases {
     /// On the leader: each node that has reported, with the addresses that it may hold. Empty on other nodes.
     pub fn holders(&self) -> impl Iterator<Item = (Member, &Addresses)> {
         self.election.as_leader().into_iter().flat_map(Leader::holders)
+    }
+
+    /// On the leader: changes what each node reports as held into what it will hold once its assignment has arrived.
+    ///
+    /// The node obeys that assignment in any case. A placement that ignored it could choose otherwise, which would move
+    /// addresses twice, and change the reports again.
+    pub fn anticipate_assignments(&self, reports: &mut [(Member, Report)]) {
+        let Some(leader) = self.election.as_leader() else { return };
+
+        for index in 0..reports.len() {
+            let (member, report) = &reports[index];
+            let Some(assigned) = leader.assignment_in_flight(*member, report) else { continue };
+
+            // After a pair's split, the caller may already count an address for the other node.
+            let mut holds = assigned.clone();
+            for (_, other) in reports.iter().filter(|(other, _)| other != member) {
+                holds = difference(&holds, &other.lists().holds).copied().collect();
+            }
+
+            if let Some(lists) = &mut reports[index].1.lists {
+                Arc::make_mut(lists).holds = holds;
+            }
+        }
     }
 
     /// One round of the leader: its own report, expiry queries, assignments. Its own assignment applies immediately.

@@ -49,7 +49,10 @@ impl Holdings {
                 beacons.partner_keeps(address).unwrap_or_else(is_senior)
             });
         }
-        Self { manual: manual_moves(&reports), reports, was_split }
+
+        let manual = manual_moves(&reports);
+        leases.anticipate_assignments(&mut reports);
+        Self { reports, manual, was_split }
     }
 }
 

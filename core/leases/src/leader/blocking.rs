@@ -6,8 +6,8 @@
 //!
 //! 1. The leader's grant to a node expired 300 ms ago, but no majority confirms. If a lease holder reaches that node,
 //!    and more nodes than the leader does, the leader transfers leadership to it.
-//! 2. Otherwise the leader excludes the node after 1 s. It also excludes a node that has not reported, or has not
-//!    acknowledged an assignment, for 1 s. No voter grants to an excluded node, so its lease expires and its addresses
+//! 2. Otherwise the leader excludes the node after 1 s. It also excludes a node that has not reported, or has
+//!    acknowledged none of its assignments, for 1 s. No voter grants to an excluded node, so its lease expires and its addresses
 //!    fail over.
 //! 3. An exclusion lasts 1 s, doubling each time up to 64 s, and in any case until the node is revoked and has granted
 //!    a heartbeat of the last second. In a pair a lease needs no grants, so a silent node is not excluded, and an
@@ -44,6 +44,14 @@ impl Leader {
     pub(crate) fn excluded(&self) -> Members {
         let excluded = self.blocked.iter().filter(|(_, blocked)| blocked.excluded_until.is_some());
         excluded.map(|(member, _)| *member).collect()
+    }
+
+    /// A node has acknowledged a newer assignment. While thousands of addresses move, another one is always on its way,
+    /// so only the time since the last acknowledgement counts.
+    pub(super) fn record_progress(&mut self, member: Member) {
+        if let Some(blocked) = self.blocked.get_mut(&member) {
+            blocked.since = None;
+        }
     }
 
     /// Tracks how long a node has blocked progress, and excludes it if that is too long. Returns whether it has been

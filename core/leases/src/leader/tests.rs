@@ -75,3 +75,59 @@ fn no_confirmation_is_valid_beyond_the_silence_of_a_restarted_voter() {
     };
     assert_eq!(out.into_iter().filter_map(validity).max(), Some(timing.longest()));
 }
+
+/// The nodes that a leader excludes while it sends node 1 another assignment every 30 ms, for three seconds.
+/// `acknowledges` turns the number of the last assignment into the one that the node reports.
+fn excluded_while_the_goal_changes(acknowledges: impl Fn(u64) -> u64) -> Members {
+    let voters = [0, 1, 2].map(Member);
+    let [me, busy, idle] = voters;
+    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
+    let mut grants = Grants::default();
+    let mut lease = OwnLease::default();
+    let mut sequence = 0;
+    let mut last_assignment = 0;
+
+    for step in 1..=100 {
+        let now = Instant::START + Duration::from_millis(30 * u64::from(step));
+        for member in [busy, idle] {
+            grants.request(now, member, (1, step.into()), Duration::from_secs(1), true);
+            lease.count_grant(member, now);
+        }
+
+        let settled = Report { life: 1, order: 1, leased: true, ..Report::default() };
+        leader.record_report(me, &settled);
+        leader.record_report(idle, &settled);
+        leader.record_report(busy, &Report { order: acknowledges(last_assignment), ..settled });
+        leader.set_goal(BTreeMap::from([(IpAddr::from([10, 0, 0, step]), busy)]));
+
+        let mut view = View {
+            now,
+            me,
+            voters: &voters,
+            timing: Timing::NORMAL,
+            apart_at: None,
+            timeout: None,
+            reaches: Members::default(),
+            peers: &Peers::default(),
+            lease: &lease,
+            grants: &mut grants,
+            sequence: &mut sequence,
+            plants: Plants::default(),
+        };
+        leader.poll(&mut view, &mut Vec::new());
+        last_assignment = sequence;
+    }
+    leader.excluded()
+}
+
+#[test]
+fn a_node_that_is_always_one_assignment_behind_is_not_excluded() {
+    let excluded = excluded_while_the_goal_changes(|last| last.saturating_sub(1));
+    assert_eq!(excluded, Members::default());
+}
+
+#[test]
+fn a_node_that_acknowledges_no_assignment_is_excluded() {
+    let excluded = excluded_while_the_goal_changes(|_| 0);
+    assert_eq!(excluded, Members::from_iter([Member(1)]));
+}
