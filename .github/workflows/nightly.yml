@@ -95,12 +95,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        kind: [sparse, dense, bursts]
+        kind: [sparse, dense, bursts, triples]
         shard: [1, 2, 3, 4]
     env:
-      # Each night has its own million seeds, half of them dense, and its own million bursts.
+      # Each night has its own million seeds, half of them dense, and its own million bursts and triples.
       FROM: ${{ needs.simulator.outputs.date }}${{ matrix.kind == 'dense' && '500000' || '000000' }}
-      RUNS: ${{ matrix.kind == 'bursts' && '400_000' || '60_000' }}
+      RUNS: ${{ (matrix.kind == 'bursts' || matrix.kind == 'triples') && '400_000' || '60_000' }}
       KIND: ${{ matrix.kind }}
       SHARD: ${{ matrix.shard }}
     steps:
@@ -129,7 +129,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        kind: [sparse, dense, bursts]
+        kind: [sparse, dense, bursts, triples]
     steps:
       - uses: actions/download-artifact@v7
         with:

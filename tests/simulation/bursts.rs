@@ -52,6 +52,12 @@ fn slow_many_bursts_pass() {
 }
 
 #[test]
+#[ignore = "slow: 10,000 runs"]
+fn slow_a_sample_of_triples_passes() {
+    all_pass(Series::Triples, 1..=10_000);
+}
+
+#[test]
 fn a_finding_repeats_alone_and_as_a_scenario() {
     let mut findings = 0;
     for series in [Series::Random, Series::Pairs] {
@@ -103,4 +109,21 @@ fn a_pair_finds_a_service_that_is_never_retried() {
     assert_eq!(run(Series::Pairs, 201, None).findings, []);
     let report = run(Series::Pairs, 201, Some("service-is-never-retried"));
     assert_eq!(report.failure().expect("it fails").verdict.signature(), "liveness: address-returns");
+}
+
+/// In the run itself a repair ends that outage within seconds.
+#[test]
+fn an_outage_that_only_a_repair_ends_is_reported_as_lasting() {
+    let report = run(Series::Pairs, 201, Some("service-is-never-retried"));
+
+    let failure = report.failure().expect("it fails");
+    assert!(failure.verdict.what().contains("has a lasting outage"), "{failure:?}");
+}
+
+#[test]
+fn a_triple_fails_if_a_holder_without_an_uplink_keeps_its_address() {
+    assert_eq!(run(Series::Triples, 7, None).findings, []);
+
+    let report = run(Series::Triples, 7, Some("unreachable-address-is-kept"));
+    assert_eq!(report.failure().expect("it fails").faults, ["uplink@holder"]);
 }

@@ -36,7 +36,7 @@ fn needs_only_cluster(args: &[OsString]) -> bool {
 
     // Only the whole simulator can name the protocol that an option belongs to.
     let may_mean_another = has_any(&["--set", "--tuned", "--plant", "--faults", "--hide", "--checks"]);
-    let is_campaign_of_all = has_any(&["--seeds"]) && !has_any(&["--bursts", "--pairs"]);
+    let is_campaign_of_all = has_any(&["--seeds"]) && !has_any(&["--bursts", "--pairs", "--triples"]);
     !may_mean_another && !is_campaign_of_all
 }
 
@@ -70,12 +70,13 @@ fn profile(args: &[OsString]) -> &'static str {
     let seeds = value("--seeds").map(|seeds| seeds.replace('_', "").parse().unwrap_or(0));
     let much = ["--hours", "--nodes", "--shrink", "--check-determinism", "accept", "check", "merge", "bench"];
     let folder = args.iter().any(|arg| Path::new(&**arg).is_dir());
-    let has_short_runs = value("--bursts").or(value("--pairs")).is_some();
+    let enumerates = value("--pairs").or(value("--triples")).is_some();
+    let has_short_runs = enumerates || value("--bursts").is_some();
     match seeds {
         Some(LONG_CAMPAIGN..) if !has_short_runs => "sim-lto",
         Some(_) => "sim",
         None if folder || much.iter().any(|option| value(option).is_some()) => "sim",
-        None if value("--pairs").is_some() && value("--seed").is_none() => "sim",
+        None if enumerates && value("--seed").is_none() => "sim",
         None => "dev",
     }
 }
@@ -192,6 +193,7 @@ mod tests {
             ("--seeds 500", "sim"),
             ("--seeds=19_999", "sim"),
             ("--pairs", "sim"),
+            ("--triples", "sim"),
             ("--pairs --seed 7", "dev"),
             ("--bursts --seeds 30_000", "sim"),
             ("--seeds many", "sim"),

@@ -108,6 +108,8 @@ pub(super) struct Activity {
     pub(super) hooks: VecDeque<String>,
     /// Only the oracle asks for these.
     pub(super) turns: Vec<Turn>,
+    /// When the last run of a check that hangs will time out.
+    pub(super) check_hangs_until: Moment,
     pub(super) hook_log: crate::hooks::HookLog,
     /// The nodes for which it has started `node-lost`, in that order.
     pub(super) lost_nodes: Vec<IpAddr>,

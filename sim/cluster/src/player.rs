@@ -11,7 +11,7 @@ use standin_sim_engine::world::fault::Fault;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
-use crate::oracle::{Finding, Record, judge};
+use crate::oracle::{Finding, Record, is_at_rest, judge};
 use crate::settings::Layout;
 use crate::{Action, act, host};
 
@@ -72,6 +72,12 @@ impl Player {
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let record = self.record.as_ref().expect("the oracle has followed the run");
         judge(record, &self.world.client_history(), self.world.now())
+    }
+
+    /// Whether each address is served steadily, or has no host that could serve it.
+    pub(crate) fn is_at_rest(&self) -> bool {
+        let record = self.record.as_ref().expect("the oracle has followed the run");
+        is_at_rest(record, &self.world.client_history(), self.world.now())
     }
 
     /// When the oracle will judge the status, if that is still to come.

@@ -1,4 +1,4 @@
-//! What a protocol supplies for `sim --bursts` and `sim --pairs`: short runs that it draws, judges and shrinks itself.
+//! What a protocol supplies for `sim --bursts`, `--pairs` and `--triples`: short runs that it draws, judges and shrinks itself.
 
 use crate::kit::WrongSetting;
 use crate::outcome::Verdict;
@@ -11,6 +11,8 @@ pub struct Bursts {
     pub pairs: u64,
     /// At how many distances in time each can run. The numbers go on with one round for each.
     pub distances: u64,
+    /// How many sets of three lasting faults there are. Any so many consecutive numbers have each once.
+    pub triples: fn() -> u64,
     /// Runs one. Of the overrides, only the planted bug counts.
     pub run: fn(Series, u64, &Overrides) -> Result<Report, WrongSetting>,
 }
@@ -22,6 +24,8 @@ pub enum Series {
     Random,
     /// It counts through the pairs of faults.
     Pairs,
+    /// It counts through the sets of three lasting faults, and is the seed of their order.
+    Triples,
 }
 
 /// The result of one run.

@@ -14,9 +14,9 @@ use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
 use super::table::{self, CHECK, Kind};
-use crate::oracle::{Finding, Harm, RECOVERY};
+use crate::oracle::{Finding, Harm, RECOVERY, patience};
 use crate::player::Player;
-use crate::{Action, ClusterKit};
+use crate::{Action, ClusterKit, provider};
 
 /// When the client connects, and when the faults may begin. A long `timing` adds to all these times.
 const CONNECT: Duration = Duration::from_secs(4);
@@ -27,6 +27,8 @@ const OBSERVATION: Duration = Duration(RECOVERY.0 + 500_000);
 const PATIENT_SEEDS: u64 = 10;
 /// The same for the final power loss.
 const FAILOVER: Duration = Duration::from_secs(2);
+/// How often a run without repairs asks whether it may end.
+const POLL: Duration = Duration::from_secs(2);
 /// How many settled clusters a thread keeps. The pairs need fewer.
 const SETTLED_MAX: usize = 80;
 
@@ -95,16 +97,53 @@ impl Burst {
     /// What the oracle finds, or the message of a crash.
     pub(super) fn run(&self) -> Result<Vec<Finding>, String> {
         let mut findings = Vec::new();
+        guarded(|| findings = self.replay().findings())?;
+        Ok(findings)
+    }
+
+    /// The same, after [making the burst longer](Self::wait_for_rest).
+    pub(super) fn run_to_rest(&mut self) -> Result<Vec<Finding>, String> {
+        let mut findings = Vec::new();
         guarded(|| {
-            let mut player = settled(&self.setup).expect("its settings have been checked");
-            // A scenario needs a step, but shrinking may have left none.
-            if !self.faults.is_empty() {
-                player.play(&steps(self.setup.nodes, &self.lines()));
-            }
-            player.run_until(self.end);
+            let mut player = self.replay();
+            self.wait_for_rest(&mut player);
             findings = player.findings();
         })?;
         Ok(findings)
+    }
+
+    /// The cluster at its end.
+    pub(super) fn replay(&self) -> Player {
+        let mut player = settled(&self.setup).expect("its settings have been checked");
+        // A scenario needs a step, but shrinking may have left none.
+        if !self.faults.is_empty() {
+            player.play(&steps(self.setup.nodes, &self.lines()));
+        }
+        player.run_until(self.end);
+        player
+    }
+
+    /// Waits until the addresses are served steadily, or for so long that the oracle can tell a lasting outage.
+    pub(super) fn wait_for_rest(&mut self, player: &mut Player) {
+        let verdict_due = self.end + patience(player.layout()) + POLL;
+        let calls = provider::recovery_time(&player.layout().files[0]);
+        self.wait(player, OBSERVATION + long_timing(&self.setup).times(3) + calls);
+        while self.end < verdict_due && !player.is_at_rest() {
+            self.wait(player, POLL);
+        }
+    }
+
+    /// When its faults begin, and when they are repaired.
+    pub(super) fn steps(&self) -> impl Iterator<Item = Moment> {
+        self.faults.iter().flat_map(|fault| [Some(fault.begin), fault.end]).flatten()
+    }
+
+    /// Whether its last fault is a power loss after all others have ended.
+    pub(super) fn ends_with_failover(&self) -> bool {
+        let Some((last, earlier)) = self.faults.split_last() else { return false };
+        let has_ended =
+            |fault: &Fault| fault.kind.end.is_none() || fault.end.is_some_and(|end| end < last.begin);
+        last.kind.name == "power" && last.end.is_none() && earlier.iter().all(has_ended)
     }
 
     /// Adds a power loss of the host that serves now. It shows whether the repaired faults have left damage.

@@ -7,7 +7,7 @@ use standin_base::time::Duration;
 use standin_sim_engine::bursts::Exception;
 
 use super::exceptions::{CONDITIONS, Case, Condition, Entry, Pattern, is_called};
-use super::table::KINDS;
+use super::table;
 use crate::oracle::Harm;
 
 /// An error begins with the number of its line.
@@ -87,7 +87,7 @@ fn pattern(text: &'static str) -> Result<Pattern, String> {
         Some((_, role)) => return Err(format!("unknown role `{role}`; expected `holder` or `other`")),
     };
     let words: Vec<_> = words.split('|').collect();
-    match words.iter().find(|word| !KINDS.iter().any(|kind| is_called(kind, word))) {
+    match words.iter().find(|word| !table::all().any(|kind| is_called(kind, word))) {
         Some(word) => Err(format!("unknown fault `{word}`; expected a name in table.rs")),
         None => Ok(Pattern { words, on_holder, may_repeat }),
     }

@@ -1,6 +1,7 @@
-//! Short runs that only the oracle judges: random bursts of faults, and every pair of faults.
+//! Short runs that only the oracle judges: random bursts of faults, and every pair and triple of faults.
 //!
-//! Both take their faults from `table`. Each finding is shrunk, and then either fails or matches one of the `exceptions`.
+//! All take their faults from `table`. Each finding is shrunk, and then either fails or matches one of the `exceptions`.
+//! Before that, `unrepaired` looks for the harm that repairs have hidden.
 //! `explanations` judges the history after each single fault. `stage` tries the same faults on a user's cluster.
 
 mod burst;
@@ -15,6 +16,8 @@ pub mod stage;
 mod table;
 #[cfg(test)]
 mod tests;
+mod triples;
+mod unrepaired;
 
 use standin_sim_engine::bursts::{Bursts, Report, Series, Shrunk};
 use standin_sim_engine::kit::WrongSetting;
@@ -26,15 +29,18 @@ use self::burst::{Burst, settled};
 use self::exceptions::Judgement;
 pub use self::explanations::{EXPLANATIONS, wrong_explanations};
 use self::shrink::{Shrinker, shrink_crash};
+use self::unrepaired::{Crash, Harmed};
 use crate::oracle::Finding;
 
-/// The bursts and pairs of a `standin.toml` cluster.
-pub const BURSTS: Bursts = Bursts { pairs: pairs::COUNT, distances: pairs::DISTANCES.len() as u64, run };
+/// The bursts, pairs and triples of a `standin.toml` cluster.
+pub const BURSTS: Bursts =
+    Bursts { pairs: pairs::COUNT, distances: pairs::DISTANCES.len() as u64, triples: triples::count, run };
 
 fn run(series: Series, number: u64, overrides: &Overrides) -> Result<Report, WrongSetting> {
     let mut setup = match series {
         Series::Random => random_files::cluster(number),
         Series::Pairs => pairs::cluster(number - 1),
+        Series::Triples => triples::cluster(number),
     };
     setup.plant.clone_from(&overrides.plant);
     let mut burst = Burst::new(setup);
@@ -44,27 +50,55 @@ fn run(series: Series, number: u64, overrides: &Overrides) -> Result<Report, Wro
             match series {
                 Series::Random => random::play(number, &mut burst, &mut player),
                 Series::Pairs => pairs::play(number - 1, &mut burst, &mut player),
+                Series::Triples => triples::play(number, &mut burst, &mut player),
             }
             player.findings()
         });
     });
     if let Err(message) = ended {
-        let smaller = shrink_crash(burst.clone(), &message);
-        let crash = shrunk(&smaller, Verdict::Crash(message), None);
-        return Ok(Report { scenario: burst.scenario(None), findings: vec![crash] });
+        return Ok(crash_report(&burst, Crash { burst: burst.clone(), message }));
     }
-    Ok(report(&burst, &findings?))
+
+    let findings = findings?;
+    if series == Series::Triples {
+        return Ok(triple_report(&burst, &findings));
+    }
+    Ok(match unrepaired::whole_harm(&burst, &findings) {
+        Ok(harms) => report(&burst, &harms),
+        Err(crash) => crash_report(&burst, *crash),
+    })
 }
 
-fn report(burst: &Burst, findings: &[Finding]) -> Report {
+fn crash_report(burst: &Burst, crash: Crash) -> Report {
+    let smaller = shrink_crash(crash.burst, &crash.message);
+    let finding = shrunk(&smaller, Verdict::Crash(crash.message), None);
+    Report { scenario: burst.scenario(None), findings: vec![finding] }
+}
+
+/// Only a lasting outage counts, and `triples` has its own limits.
+fn triple_report(burst: &Burst, findings: &[Finding]) -> Report {
+    let Some(original) = findings.iter().find(|finding| finding.is_lasting()) else {
+        return Report { scenario: burst.scenario(None), findings: Vec::new() };
+    };
+    let (smaller, finding) = Shrinker::default().shrink(burst, original);
+    let exception = triples::explain(&smaller, &finding);
+    let verdict = Verdict::Broken(finding.harm.violation(finding.what.clone()));
+    Report {
+        scenario: burst.scenario(exception.is_none().then_some(finding.harm)),
+        findings: vec![Shrunk { exception, ..shrunk(&smaller, verdict, Some(&finding)) }],
+    }
+}
+
+fn report(burst: &Burst, harms: &[Harmed]) -> Report {
     let mut shrinker = Shrinker::default();
     let mut first_failure = None;
     let mut all = Vec::new();
-    for original in findings {
-        let (smaller, finding) = shrinker.shrink(burst, original);
+    for Harmed { burst: run, finding: original } in harms {
+        let (smaller, finding) = shrinker.shrink(run, original);
         let Judgement { known, burst: smaller, finding } = exceptions::judge(original, smaller, finding);
         let exception = known.map(|(exception, _)| exception);
-        if exception.is_none() {
+        // The burst's own scenario does not show what only a rerun has found.
+        if exception.is_none() && run == burst {
             first_failure.get_or_insert(finding.harm);
         }
         let verdict = Verdict::Broken(finding.harm.violation(finding.what.clone()));

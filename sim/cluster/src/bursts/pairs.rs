@@ -17,10 +17,19 @@ pub(super) const DISTANCES: [Duration; 3] =
     [Duration::from_millis(1), Duration::from_millis(400), Duration::from_secs(4)];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Layout {
+pub(super) enum Layout {
     Pair,
     Witness,
     Three,
+}
+
+impl Layout {
+    pub(super) const fn nodes(self) -> u32 {
+        match self {
+            Self::Pair => 2,
+            Self::Witness | Self::Three => 3,
+        }
+    }
 }
 
 /// The hosts of the two faults. n0 is the holder. Of two standbys, the first fault need only strike the next holder.
@@ -49,7 +58,7 @@ const PLACES: [(Layout, [u32; 2]); 19] = {
     ]
 };
 
-const NETWORKS: [&str; 2] = ["1", "2"];
+pub(super) const NETWORKS: [&str; 2] = ["1", "2"];
 
 pub(super) const COUNT: u64 = (KINDS.len() * KINDS.len() * PLACES.len() * NETWORKS.len()) as u64;
 
@@ -85,7 +94,7 @@ impl Pair {
 
 pub(super) fn cluster(number: u64) -> Setup {
     let pair = Pair::numbered(number);
-    let nodes = if pair.layout == Layout::Pair { 2 } else { 3 };
+    let nodes = pair.layout.nodes();
     // The leaders take turns, independently of the distances.
     let leader = format!("n{}", number / DISTANCES.len() as u64 % u64::from(nodes));
     let mut settings = vec![

@@ -1,5 +1,7 @@
 //! Random bursts: two to five faults of a few kinds, close together.
 
+use std::ops::Range;
+
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
 use standin_sim_engine::plan::fault_families::pick;
@@ -7,12 +9,15 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault, long_timing};
-use super::table::{CHECK, KINDS, Kind, UNIT, named};
+use super::table::{CHECK, HUNG_CHECK, KINDS, Kind, UNIT, named};
 use crate::player::Player;
 
 /// Random streams beyond those of the world.
 const STREAM: u64 = 20_001;
 const SHARED_STREAM: u64 = 20_003;
+const HANG_STREAM: u64 = 20_004;
+/// No check hangs in these bursts. Their results are compared with those of 0.8.0, so they must stay the same runs.
+const COMPARED: [Range<u64>; 2] = [0..100_000, 1_790_000_000..1_950_000_000];
 /// Steps at the same moment could change their order in the burst's scenario.
 const NEXT_STEP: Duration = Duration::from_millis(1);
 
@@ -20,7 +25,9 @@ const NEXT_STEP: Duration = Duration::from_millis(1);
 pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     let rng = &mut Rng::new(number, STREAM);
     let is_set = |(name, _): (&str, &str)| burst.sets(name);
-    let possible: Vec<_> = KINDS.iter().filter(|kind| kind.needs.is_none_or(is_set)).collect();
+    let failed_check = failed_check(number);
+    let all = KINDS.iter().map(|kind| if kind.needs == Some(CHECK) { failed_check } else { kind });
+    let possible: Vec<_> = all.filter(|kind| kind.needs.is_none_or(is_set)).collect();
     let kinds: Vec<_> = (0..rng.between(2, 4)).map(|_| pick(rng, &possible)).collect();
     let (has_units, has_check) = (is_set(UNIT), is_set(CHECK));
     let count = rng.between(2, 5) as usize;
@@ -37,7 +44,7 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     }
     let shared = &mut Rng::new(number, SHARED_STREAM);
     if has_check && chance(shared, 30) {
-        shared_outage(shared, burst, player, &mut lasting);
+        shared_outage(shared, failed_check, burst, player, &mut lasting);
     }
     while burst.faults.len() < count || !lasting.is_empty() && (repairs_all || chance(rng, 40)) {
         if !burst.faults.is_empty() {
@@ -63,6 +70,15 @@ pub(super) fn play(number: u64, burst: &mut Burst, player: &mut Player) {
     if lasting.is_empty() {
         burst.end_with_failover(player);
     }
+}
+
+/// How checks fail in a burst: their service stops, or they hang.
+fn failed_check(number: u64) -> &'static Kind {
+    let may_hang = COMPARED.iter().all(|numbers| !numbers.contains(&number));
+    if may_hang && chance(&mut Rng::new(number, HANG_STREAM), 30) {
+        return &HUNG_CHECK;
+    }
+    named("service").expect("it is in the table")
 }
 
 /// A broken standby goes unnoticed, so it is often there before any other fault.
@@ -108,8 +124,13 @@ fn unsteady_link(rng: &mut Rng, burst: &mut Burst, player: &mut Player) {
 
 /// What the check tests fails for all hosts, as a database does. They may lose it, and get it back, one after the other.
 /// Some outages are left to the later faults.
-fn shared_outage(rng: &mut Rng, burst: &mut Burst, player: &mut Player, lasting: &mut Vec<usize>) {
-    let kind = named("service").expect("it is in the table");
+fn shared_outage(
+    rng: &mut Rng,
+    kind: &'static Kind,
+    burst: &mut Burst,
+    player: &mut Player,
+    lasting: &mut Vec<usize>,
+) {
     let (first, nodes) = (rng.below(u64::from(burst.setup.nodes)) as u32, burst.setup.nodes);
     let each = (0..nodes).map(|index| Target::One(HostId((first + index) % nodes))).collect();
     let hosts = if chance(rng, 50) { vec![Target::All] } else { each };

@@ -46,6 +46,10 @@ fn until_after(burst: &Burst, finding: &Finding) -> Burst {
 
 /// A fault that makes the harm much longer is needed too.
 fn is_same(finding: &Finding, original: &Finding) -> bool {
+    if original.is_lasting() {
+        return finding.is_lasting() && finding.address == original.address;
+    }
+
     let is_near = finding.time.start <= original.time.end + SHIFT_MAX
         && original.time.start <= finding.time.end + SHIFT_MAX;
     // The status is asked after the last repair, whichever that is.

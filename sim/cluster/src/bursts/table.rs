@@ -1,4 +1,4 @@
-//! The table of faults that bursts draw from, and that pairs enumerate.
+//! The table of faults that bursts draw from, and that pairs and triples enumerate.
 
 /// One kind of fault. In its steps, `HOST` is its host, `PEER` another one, `REST` all others, and `OWN` the host's own address
 /// on the clients' link.
@@ -18,6 +18,7 @@ pub(super) struct Kind {
 
 pub(super) const CHECK: (&str, &str) = ("checks", "web every=200ms down-after=1 up-after=1");
 pub(super) const UNIT: (&str, &str) = ("units", "10.1.0.10 db.service");
+pub(super) const CLAIM: (&str, &str) = ("claims", "10.1.0.10");
 
 const DAEMON: &str = "daemon";
 pub(super) const PEERS: &str = "peers";
@@ -25,6 +26,7 @@ pub(super) const CLIENTS: &str = "clients";
 const ROUTES: &str = "routes";
 pub(super) const ELIGIBILITY: &str = "eligibility";
 
+/// Their order gives the numbers of bursts and pairs their meaning.
 pub(super) static KINDS: [Kind; 30] = [
     lasting("power", "power loss", "power-off HOST", "power-on HOST", &[DAEMON]),
     lasting("crash", "daemon crashes", "crash HOST", "start HOST", &[DAEMON]),
@@ -128,6 +130,30 @@ pub(super) static KINDS: [Kind; 30] = [
     ),
 ];
 
+/// Bursts draw it in place of a stopped service. To a daemon both are a check that is down, so exceptions call it `service`.
+pub(super) static HUNG_CHECK: Kind = Kind {
+    needs: Some(CHECK),
+    ..lasting("hung-check", "", "check-hang HOST web", "check-fine HOST web", &[ELIGIBILITY, "service"])
+};
+
+/// What a cloud's API does to the calls of a host. Only triples have these, since the oracle has no budgets for claims.
+static PROVIDER_KINDS: [Kind; 6] = [
+    provider("api-refuses", "provider-refuse HOST"),
+    provider("api-throttles", "provider-throttle HOST"),
+    provider("api-hangs", "provider-hang HOST"),
+    provider("api-is-slow", "provider-slow HOST 3s"),
+    provider("api-acts-late", "provider-late HOST 3s"),
+    provider("api-is-busy", "provider-busy HOST 8s"),
+];
+
+pub(super) fn all() -> impl Iterator<Item = &'static Kind> {
+    KINDS.iter().chain([&HUNG_CHECK]).chain(&PROVIDER_KINDS)
+}
+
+const fn provider(name: &'static str, begin: &'static str) -> Kind {
+    Kind { needs: Some(CLAIM), ..lasting(name, "", begin, "provider-fine HOST", &[ELIGIBILITY]) }
+}
+
 const fn lasting(
     name: &'static str,
     words: &'static str,
@@ -143,7 +169,7 @@ const fn momentary(name: &'static str, begin: &'static str, takes: &'static [&'s
 }
 
 pub(super) fn named(name: &str) -> Option<&'static Kind> {
-    KINDS.iter().find(|kind| kind.name == name)
+    all().find(|kind| kind.name == name)
 }
 
 impl Kind {
@@ -151,13 +177,14 @@ impl Kind {
     pub(super) fn service_name(&self) -> Option<&'static str> {
         match self.needs? {
             CHECK => Some("web"),
-            _ => Some("db.service"),
+            UNIT => Some("db.service"),
+            _ => None,
         }
     }
 
     /// Whether it commonly strikes all hosts at once.
     pub(super) fn can_strike_all(&self) -> bool {
-        ["power", "pause", "restart", "cable", "service", "reload", "gateway", "beacons", "alias"]
-            .contains(&self.name)
+        let shared = ["power", "pause", "restart", "cable", "reload", "gateway", "beacons", "alias"];
+        shared.contains(&self.name) || matches!(self.needs, Some(CHECK | CLAIM))
     }
 }

@@ -13,7 +13,7 @@ use super::burst::{Burst, Fault, settled_at, steps};
 use super::exceptions::{self, Entry, Judgement};
 use super::exceptions_file;
 use super::shrink::Shrinker;
-use super::table::KINDS;
+use super::table;
 use crate::ClusterKit;
 use crate::oracle::{Finding, Harm};
 
@@ -25,7 +25,7 @@ const DEFECTS_PAGE: &str = "known-defects.md";
 const LIMITS_PAGES: [&str; 4] = ["limits.md", "leases.md", "placement-rules.md", "reachability-rules.md"];
 
 /// The burst that a scenario was printed from.
-fn burst_of(text: &str) -> Burst {
+pub(super) fn burst_of(text: &str) -> Burst {
     let scenario = parse::<ClusterKit>(text).unwrap();
     let nodes = scenario.setup.nodes;
     let mut faults: Vec<Fault> = Vec::new();
@@ -38,7 +38,7 @@ fn burst_of(text: &str) -> Burst {
             continue;
         }
         let mut candidates = Vec::new();
-        for kind in &KINDS {
+        for kind in table::all() {
             for peer in (0..nodes).map(HostId) {
                 let hosts = (0..nodes).map(HostId).filter(|host| *host != peer).map(Target::One);
                 let hosts = hosts.chain(kind.can_strike_all().then_some(Target::All));

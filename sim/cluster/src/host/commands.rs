@@ -57,6 +57,10 @@ pub(super) fn record_run(
     let has_passed =
         matches!(done, Done::Command(CommandEnd::Exited(status), _) if (*status == 0) != inverts);
     let at = world.now() + takes;
+    if matches!(done, Done::Command(CommandEnd::TimedOut, _)) {
+        activity_mut(world, host).check_hangs_until = at;
+    }
+
     let turns = &mut activity_mut(world, host).turns;
     if turns.iter().rfind(|turn| turn.check == check).is_none_or(|last| last.has_passed != has_passed) {
         turns.push(Turn { check, at, has_passed });

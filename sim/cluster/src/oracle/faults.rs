@@ -12,6 +12,7 @@ use standin_sim_engine::world::network::Weather;
 use crate::beacons::{Dropped, mac_of};
 use crate::daemon::Simulated;
 use crate::host::systemd::UnitEvent;
+use crate::provider::{self, ProviderFault};
 use crate::settings::Layout;
 use crate::{host, reach};
 
@@ -56,11 +57,18 @@ bitflags::bitflags! {
         const LOSS = 1 << 16;
         const NO_UDP = 1 << 17;
         const NO_TCP = 1 << 18;
+        /// The provider routes an address elsewhere, and its calls cannot change that.
+        const UNCLAIMABLE = 1 << 24;
+        /// Its check hangs, or a run of it still does. That also counts as [`Self::SERVICE`].
+        const HUNG = 1 << 25;
     }
 }
 
-const TOLERABLE: Trouble =
-    Trouble::TOLERABLE.union(Trouble::LOSS).union(Trouble::NO_UDP).union(Trouble::NO_TCP);
+const TOLERABLE: Trouble = Trouble::TOLERABLE
+    .union(Trouble::HUNG)
+    .union(Trouble::LOSS)
+    .union(Trouble::NO_UDP)
+    .union(Trouble::NO_TCP);
 const MOMENTARY: Trouble = Trouble::SOCKETS.union(Trouble::MOVE).union(Trouble::REBOOT);
 
 /// The steps that leave no other mark on a host.
@@ -165,7 +173,10 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     let has_route = layout.lacks_gateway || reach::can_have_default_route(layout, world, host);
     // `service-stop` can also name a unit, which no check watches.
     let lacks_service = faults.stopped.iter().any(|name| !faults.units.contains_key(name));
+    let is_hung =
+        host::activity(world, host).is_some_and(|activity| world.now() < activity.check_hangs_until);
     let is_tolerable = faults.is_ignored_by_gateway
+        || faults.provider.is_some()
         || faults.dropped_beacons != Dropped::None
         || there.disk.full
         || there.datagram_fault().is_some()
@@ -181,7 +192,9 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     // The default route may remain on another interface.
     let lacks_own_address = has_route && !reach::has_own_address(world, host, &interfaces[0]);
     trouble.set(Trouble::WORSE | Trouble::OWN_ADDRESS, lacks_own_address);
-    trouble.set(Trouble::SERVICE, lacks_service || !faults.checks.is_empty());
+    trouble.set(Trouble::SERVICE, lacks_service || is_hung || !faults.checks.is_empty());
+    trouble.set(Trouble::HUNG, is_hung);
+    trouble.set(Trouble::UNCLAIMABLE, is_unclaimable(layout, world, host));
     trouble.set(
         Trouble::UNIT,
         faults
@@ -196,6 +209,13 @@ fn trouble(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> Trou
     trouble.set(Trouble::NO_UDP, blocks(IpProtocol::Udp));
     trouble.set(Trouble::NO_TCP, blocks(IpProtocol::Tcp));
     trouble
+}
+
+/// A call that hangs or is slow still takes effect, so only these two faults keep a host from serving.
+fn is_unclaimable(layout: &Layout, world: &World<impl Simulated>, host: HostId) -> bool {
+    let routes = host::provider(world);
+    matches!(host::faults(world, host).provider, Some(ProviderFault::Refuses | ProviderFault::Throttles))
+        && provider::claimed(&layout.files[0]).any(|address| routes.routes_to(address) != Some(host))
 }
 
 /// Whether the last `drain` or `undrain` that a host's daemon has not refused was a `drain`.

@@ -56,7 +56,7 @@ impl<'l> Ideal<'l> {
 
     /// A host that could take an address, and has none of the further trouble that this client `minds`.
     pub(super) fn candidate(self, faults: &Faults, minds: Trouble) -> Option<HostId> {
-        let unfit = UNFIT | Trouble::REFUSAL | Trouble::WEIGHT | minds;
+        let unfit = UNFIT | Trouble::REFUSAL | Trouble::UNCLAIMABLE | Trouble::WEIGHT | minds;
         self.servers().find(|host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
     }
 
@@ -133,6 +133,12 @@ impl<'l> Ideal<'l> {
         checks.map(|it| it.every.times(it.down_after.max(it.up_after).into())).max().unwrap_or_default()
     }
 
+    /// How much longer a check takes to go down if its runs hang.
+    pub(super) fn hang_time(self) -> Duration {
+        let checks = self.config().checks.iter();
+        checks.map(|check| check.timeout.times(check.down_after.into())).max().unwrap_or_default()
+    }
+
     /// How long a cluster may take to notice these faults, or their repair, and to fail over.
     pub(super) fn reaction(self, faults: &Faults) -> Duration {
         let has_partial_links = self
@@ -140,6 +146,7 @@ impl<'l> Ideal<'l> {
             .any(|host| self.has_quorum(faults, host, Trouble::DAEMON) && self.misses_a_leader(faults, host));
         let delays = [
             (faults.any_has(Trouble::SERVICE | Trouble::WEIGHT), self.check_time()),
+            (faults.any_has(Trouble::HUNG), self.hang_time()),
             (faults.any_has(Trouble::UNIT), UNIT_CRASH),
             (faults.any_has(Trouble::REFUSAL), REFUSED_ADDRESS),
             (has_partial_links, SINGLE_LINKS + self.long_timing()),

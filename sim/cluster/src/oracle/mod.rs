@@ -3,7 +3,7 @@
 //! It sees the injected faults, the configuration, the results of checks, the clients and the status's verdict; no message, log event or private state.
 //! Only `faults` and `record` look at the simulated hosts; `record` also notes a few facts that only exceptions ask for.
 //! `ideal` says who could serve and how soon, `policy` what else the manual prescribes, and `needs` which faults concern an
-//! address. `rules`, `moves` and `shared` have the rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
+//! address. `rules`, `moves`, `shared` and `stays_down` have the rules. None of them has an exception: those are data, in `bursts/exceptions.txt`.
 //! `lasting` judges the end of a run.
 
 mod faults;
@@ -15,6 +15,7 @@ mod policy;
 mod record;
 mod rules;
 mod shared;
+mod stays_down;
 mod timeline;
 
 use std::net::IpAddr;
@@ -33,6 +34,7 @@ pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
 pub(crate) use self::rules::judge;
 pub(crate) use self::shared::Turn;
+pub(crate) use self::stays_down::{is_at_rest, patience};
 use crate::daemon::Simulated;
 use crate::settings::Layout;
 
@@ -121,6 +123,8 @@ bitflags::bitflags! {
     /// What tells exceptions apart. No rule reads it.
     #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
     pub(crate) struct Evidence: u8 {
+        /// An outage has outlasted every back-off.
+        const LASTING = 1 << 7;
         /// A host has destroyed the connection while it still had the address.
         const CLOSED = 1;
         /// Another host's kernel has had the connection's address.
@@ -135,6 +139,11 @@ bitflags::bitflags! {
 }
 
 impl Finding {
+    /// Whether it is an outage that only a repair would end.
+    pub(crate) const fn is_lasting(&self) -> bool {
+        self.evidence.contains(Evidence::LASTING)
+    }
+
     pub(crate) const fn length(&self) -> Duration {
         self.time.end.since(self.time.start)
     }

@@ -1,6 +1,6 @@
 //! The five rules:
 //!
-//! 1. An address returns within a budget whenever some host could serve it.
+//! 1. An address returns within a budget whenever some host could serve it. See also `stays_down`.
 //! 2. A sound holder is left alone, a failback waits, and a planned move happens once. See `moves`.
 //!    Nor does an address move to a host that has the same failure as its holder. See `shared`.
 //! 3. Two hosts never answer.
@@ -34,6 +34,7 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
         let case = Case::new(record, *address, history, end);
         findings.extend(case.splits());
         findings.extend(case.outages());
+        findings.extend(case.lasting_outage(history));
         findings.extend(case.moves());
         findings.extend(case.moves_to_the_same_failure());
         for session in record.sessions.iter().filter(|session| session.connection.server.ip() == *address) {

@@ -1,4 +1,4 @@
-//! `sim --bursts` and `sim --pairs`: one short run, or a campaign of them.
+//! `sim --bursts`, `--pairs` and `--triples`: one short run, or a campaign of them.
 
 use std::path::Path;
 
@@ -33,20 +33,26 @@ struct Request<'a> {
 
 /// Returns the exit status.
 pub(super) fn run<K: Kit>(program: Program<'_>, args: &Sim, bursts: Bursts) -> Result<u8, Refusal> {
-    let (series, kind) =
-        if args.pairs { (Series::Pairs, RunKind::Pairs) } else { (Series::Random, RunKind::Bursts) };
+    let (series, kind) = if args.pairs {
+        (Series::Pairs, RunKind::Pairs)
+    } else if args.triples {
+        (Series::Triples, RunKind::Triples)
+    } else {
+        (Series::Random, RunKind::Bursts)
+    };
     let plant = args.plant.as_ref().map(|plant| format!(" --plant {plant}")).unwrap_or_default();
     let command = format!("{} sim --protocol {} --{}s{plant} --seed", program.name, K::NAME, kind.noun());
     let request =
         Request { args, bursts, series, overrides: args.overrides::<K>()?, kind, protocol: K::NAME, command };
-    if args.seed.is_some() || args.seeds.is_none() && !args.pairs {
+    if args.seed.is_some() || (args.seeds.is_none() && args.bursts) {
         return request.single::<K>(args.seed.unwrap_or_else(wall_clock::seed));
     }
     if args.plan || args.shrink || args.html.is_some() {
         return Err(Refusal::usage("--plan, --shrink and --html require --seed".to_owned()));
     }
     let rounds = if args.all_distances { bursts.distances } else { 1 };
-    request.campaign(Seeds::new(args.from, args.seeds.unwrap_or(bursts.pairs * rounds))?)
+    let all = if args.triples { (bursts.triples)() } else { bursts.pairs * rounds };
+    request.campaign(Seeds::new(args.from, args.seeds.unwrap_or(all))?)
 }
 
 impl Request<'_> {
@@ -112,6 +118,12 @@ impl Request<'_> {
                 paint.bad("FAILED"),
                 as_scenario(failure, &self.again(number))
             ),
+            None if report.findings.is_empty() && self.series == Series::Triples => {
+                format!(
+                    "\n{}  no address stays down beside a host that could serve it\n",
+                    paint.good("PASSED")
+                )
+            }
             None if report.findings.is_empty() => {
                 format!("\n{}  clients got what an ideal cluster gives\n", paint.good("PASSED"))
             }

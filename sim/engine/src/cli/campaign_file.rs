@@ -52,6 +52,7 @@ pub(super) enum RunKind {
     Seeds,
     Bursts,
     Pairs,
+    Triples,
 }
 
 impl RunKind {
@@ -65,6 +66,7 @@ impl RunKind {
             Self::Seeds => "seed",
             Self::Bursts => "burst",
             Self::Pairs => "pair",
+            Self::Triples => "triple",
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) enum Verb {
     after_help = "Use --help for details, examples and exit statuses.",
     args_conflicts_with_subcommands = true,
     disable_help_subcommand = true,
-    group(ArgGroup::new("campaign").args(["seeds", "pairs"]).multiple(true)),
+    group(ArgGroup::new("campaign").args(["seeds", "pairs", "triples"]).multiple(true)),
     mut_arg("trace", |arg| arg.conflicts_with("seeds")),
     mut_arg("trace_from", |arg| arg.requires("trace")),
     mut_arg("only", |arg| arg.requires("trace")),
@@ -93,8 +93,12 @@ pub struct Sim {
     /// --seed one pair.
     #[arg(long, help_heading = "Faults", conflicts_with = "bursts", conflicts_with_all = NOT_FOR_BURSTS)]
     pub(crate) pairs: bool,
+    /// Every set of three faults that are never repaired. It fails if an address stays down although a host could serve it.
+    /// --seeds runs a sample, and --seed one triple.
+    #[arg(long, help_heading = "Faults", conflicts_with_all = ["bursts", "pairs"], conflicts_with_all = NOT_FOR_BURSTS)]
+    pub(crate) triples: bool,
     /// Run each pair at all three distances.
-    #[arg(long, help_heading = "Faults", requires = "pairs", conflicts_with_all = ["seed", "seeds", "bursts"])]
+    #[arg(long, help_heading = "Faults", requires = "pairs", conflicts_with_all = ["seed", "seeds", "bursts", "triples"])]
     pub(crate) all_distances: bool,
     /// Also print the settings, all measured times, and the counts of checks, faults and events.
     #[arg(long, short, help_heading = "Output")]
@@ -184,7 +188,7 @@ pub(super) fn told(sim: Command, program: Program<'_>, reads: impl Fn(ConfigFile
         sim = sim.mut_arg(option, |arg| arg.hide(!reads(file)));
     }
     let has_bursts = program.protocols.iter().any(|protocol| protocol.bursts.is_some());
-    for option in ["bursts", "pairs", "all_distances"] {
+    for option in ["bursts", "pairs", "triples", "all_distances"] {
         sim = sim.mut_arg(option, |arg| arg.hide(!has_bursts));
     }
     let Some(default) = program.default_protocol().map(|protocol| protocol.name) else { return sim };

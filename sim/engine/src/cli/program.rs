@@ -202,7 +202,7 @@ impl Protocol {
         }
     }
 
-    /// The protocol of a kit that also has `--bursts` and `--pairs`.
+    /// The protocol of a kit that also has `--bursts`, `--pairs` and `--triples`.
     #[must_use]
     #[doc(hidden, alias = "internal")]
     pub const fn with_bursts<K: Kit>(bursts: Bursts) -> Self {

@@ -34,7 +34,7 @@ pub(super) fn run(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
         });
         return Ok(0);
     }
-    if args.bursts || args.pairs {
+    if args.bursts || args.pairs || args.triples {
         return short_runs(program, args);
     }
     let Some(default) = program.default_protocol() else {
@@ -74,14 +74,14 @@ fn run_default(program: Program<'_>, default: &Protocol, args: &Sim) -> Result<u
         .map_err(|refusal| selection.explain(program, &ProtocolOption::all_of(args), refusal))
 }
 
-/// `--bursts` and `--pairs`, by default with the first protocol that has them.
+/// `--bursts`, `--pairs` and `--triples`, by default with the first protocol that has them.
 fn short_runs(program: Program<'_>, args: &Sim) -> Result<u8, Refusal> {
     let capable = program.protocols.iter().find(|protocol| protocol.bursts.is_some()).copied();
     let asked = args.protocol.as_deref().map(|name| program.protocol(name)).transpose()?;
     let Some((bursts, run)) = asked.or(capable).and_then(|protocol| protocol.bursts) else {
         let hint = capable.map(|protocol| format!("; expected --protocol {}", protocol.name));
         return Err(Refusal::usage(format!(
-            "this protocol has no --bursts or --pairs{}",
+            "this protocol has no --bursts, --pairs or --triples{}",
             hint.unwrap_or_default()
         )));
     };

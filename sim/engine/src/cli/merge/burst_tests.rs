@@ -11,7 +11,7 @@ use crate::outcome::Verdict;
 use crate::test_protocol::TickerKit;
 
 const BURSTS: Bursts =
-    Bursts { pairs: 30, distances: 2, run: |series, number, _| Ok(made_up(series, number)) };
+    Bursts { pairs: 30, distances: 2, triples: || 50, run: |series, number, _| Ok(made_up(series, number)) };
 const PROTOCOLS: &[Protocol] = &[Protocol::with_bursts::<TickerKit>(BURSTS)];
 
 fn made_up(series: Series, number: u64) -> Report {
@@ -85,7 +85,7 @@ fn read(file: &str) -> CampaignFile<BurstResult> {
 #[test]
 fn merged_bursts_and_pairs_equal_a_campaign_in_one_piece() {
     let directory = Directory::new("merged-bursts");
-    for campaign in ["--bursts --from 5 --seeds 41", "--pairs", "--pairs --all-distances"] {
+    for campaign in ["--bursts --from 5 --seeds 41", "--pairs", "--pairs --all-distances", "--triples"] {
         let whole = fs::read_to_string(directory.run(campaign)).unwrap();
         for of in [1, 2, 7] {
             let parts =

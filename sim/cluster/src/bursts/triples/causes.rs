@@ -1,0 +1,146 @@
+//! Finds the cause of a triple's lasting outage in the state of its hosts, whichever faults have led there.
+//!
+//! A limit must be something that no host can observe: there is another cluster in which every host sees the same, and in which
+//! this behaviour is right. The limits of `exceptions.txt` need not meet that test, so they excuse no triple.
+
+use std::net::IpAddr;
+
+use standin_cluster::{ClaimAction, ClaimResult, Cluster};
+use standin_sim_engine::bursts::Exception;
+use standin_sim_engine::world::World;
+use standin_sim_engine::world::ids::{HostId, Net};
+
+use crate::beacons::Dropped;
+use crate::bursts::burst::Burst;
+use crate::bursts::exceptions;
+use crate::oracle::Finding;
+use crate::settings::Layout;
+use crate::{host, provider, reach};
+
+struct Cause {
+    exception: Exception,
+    applies: fn(&Outage<'_>) -> bool,
+}
+
+/// `docs/simulator/bursts.md` has the whole argument for each limit.
+const CAUSES: [Cause; 4] = [
+    Cause {
+        exception: Exception {
+            is_defect: false,
+            name: "dead-port-without-evidence",
+            sentence: "The holder's port is dead, but no other host gets an answer on that link either, so each might be the \
+                       one that is cut off.",
+        },
+        applies: |outage| outage.is_dead_port_without_evidence(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: false,
+            name: "partner-seems-dead",
+            sentence: "Nothing passes between the hosts of a pair, so one that serves badly cannot tell that it is not the last.",
+        },
+        applies: |outage| outage.is_divided_pair() && !outage.is_claimed(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: false,
+            name: "claim-is-lost-unseen",
+            sentence: "The provider has dropped a claim that it had confirmed, and has answered no call of the holder since.",
+        },
+        applies: |outage| outage.is_claim_lost_unseen(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "divided-pair-fights-over-a-claim",
+            sentence: "Both hosts of a divided pair take a claim from each other for ever, even one that clients cannot reach.",
+        },
+        applies: |outage| outage.is_fight_over_a_claim(),
+    },
+];
+
+/// The limit or known defect that has caused the lasting outage of a shrunk triple.
+pub(in crate::bursts) fn explain(burst: &Burst, finding: &Finding) -> Option<Exception> {
+    let player = burst.replay();
+    let outage = Outage { layout: player.layout(), world: player.world(), address: finding.address? };
+    if let Some(cause) = CAUSES.iter().find(|cause| (cause.applies)(&outage)) {
+        return Some(cause.exception);
+    }
+
+    let mut defects = exceptions::all().iter().filter(|entry| entry.exception.is_defect);
+    let defect = defects.find(|entry| entry.cases.iter().any(|case| case.matches(burst, finding)))?;
+    Some(defect.exception)
+}
+
+/// A cluster at the end of a lasting outage.
+struct Outage<'a> {
+    layout: &'a Layout,
+    world: &'a World<Cluster>,
+    address: IpAddr,
+}
+
+impl Outage<'_> {
+    fn holders(&self) -> Vec<HostId> {
+        let running = self.world.members().filter(|host| self.world.host(*host).brisk());
+        running.filter(|host| self.world.host(*host).kernel.holds(self.address)).collect()
+    }
+
+    fn is_claimed(&self) -> bool {
+        provider::has_claim(&self.layout.files[0], self.address)
+    }
+
+    fn is_on_the_link(&self, host: HostId) -> bool {
+        self.world.host(host).brisk() && reach::reaches_client(self.world, host)
+    }
+
+    fn exchanges_beacons(&self, host: HostId) -> bool {
+        self.is_on_the_link(host) && host::faults(self.world, host).dropped_beacons != Dropped::All
+    }
+
+    fn hears_the_gateway(&self, host: HostId) -> bool {
+        self.is_on_the_link(host)
+            && reach::reaches_gateway(self.layout, self.world, host)
+            && reach::has_own_address(self.world, host, &self.layout.interfaces[0])
+    }
+
+    fn is_dead_port_without_evidence(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        // A host sees a lost uplink, and its heartbeats would show a dead port that they share.
+        let is_hidden = !reach::reaches_client(self.world, holder)
+            && !host::faults(self.world, holder).lacks_uplink
+            && crate::beacons::mac_of(self.world, holder, &self.layout.interfaces[0]).is_some()
+            && !self.layout.one_cable;
+        is_hidden
+            && !self.world.members().any(|host| self.hears_the_gateway(host))
+            && self.world.members().filter(|host| self.exchanges_beacons(*host)).count() < 2
+    }
+
+    fn is_divided_pair(&self) -> bool {
+        let [one, other] = self.holders()[..] else { return false };
+        let has_node_address = |host| self.world.host(host).kernel.usable(self.layout.address(host));
+        let network = self.world.network();
+        let has_heartbeats = has_node_address(one)
+            && has_node_address(other)
+            && (network.open(Net::Private, one, other) || network.open(Net::Private, other, one));
+        let has_beacons = self.exchanges_beacons(one) && self.exchanges_beacons(other);
+        self.world.members().count() == 2 && !has_heartbeats && !has_beacons
+    }
+
+    fn is_claim_lost_unseen(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        let provider = host::provider(self.world);
+        let calls = Vec::from_iter(provider.calls.iter().filter(|call| call.host == holder));
+        let Some(last_answered) = calls.iter().rposition(|call| call.result != ClaimResult::Unknown) else {
+            return false;
+        };
+        let answer = calls[last_answered];
+        let is_confirmed = answer.action == ClaimAction::Verify && answer.result == ClaimResult::Yes;
+        let has_asked_since = last_answered + 1 < calls.len();
+        // If it were routed to another host, that one could find out.
+        is_confirmed && has_asked_since && provider.routes_to(self.address).is_none()
+    }
+
+    fn is_fight_over_a_claim(&self) -> bool {
+        self.is_claimed() && self.world.members().count() == 2 && self.holders().len() == 2
+    }
+}
