@@ -171,6 +171,23 @@ fn the_aws_script_refuses_settings_that_another_user_can_write() {
 }
 
 #[test]
+fn the_aws_script_reads_errors_whatever_their_configured_format() {
+    let Some(reader) = Reader::new("aws-format", 1) else { return };
+    // Like version 2 of the tool, whose variable overrides `cli_error_format = json`.
+    let tool = r#"case ${AWS_CLI_ERROR_FORMAT-json} in
+        legacy) echo 'An error occurred (AuthFailure) when calling the operation: no' ;;
+        *) printf '{\n    "Code": "AuthFailure"\n}\n' ;;
+    esac >&2; exit 254"#;
+    reader.substitute("aws", tool);
+
+    for setting in ["", "AWS_CLI_ERROR_FORMAT=yaml"] {
+        reader.on(0, &format!("umask 077; echo NETWORK_INTERFACE=eni-1 {setting} >/etc/standin/aws"));
+        let output = reader.execute(0, &format!("{SCRIPT} elastic-ip eipalloc-1 take"));
+        assert!(output.status == 1 && output.err.contains("(AuthFailure)"), "{setting}: {output:?}");
+    }
+}
+
+#[test]
 fn the_script_for_another_cloud_keeps_the_contract() {
     let Some(reader) = Reader::new("guide-cloud", 1) else { return };
     let page = page("guides/clouds.md");

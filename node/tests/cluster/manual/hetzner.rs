@@ -63,7 +63,7 @@ fn the_script_and_hetzners_own_client_read_each_others_changes() {
 fn the_script_judges_hetzners_errors_by_their_code() {
     let Some(cloud) = Hetzner::quick("hz-errors") else { return };
     cloud.expect(0, IPV4, "verify", 1, "not assigned");
-    let refusals = "unauthorized forbidden token_readonly not_found invalid_input resource_limit_exceeded resource_locked protected";
+    let refusals = "unauthorized forbidden not_found invalid_input resource_limit_exceeded resource_locked protected";
     let unknown = [
         ("rate_limit_exceeded", "rate_limit_exceeded"),
         ("server_error", "server_error"),
@@ -124,7 +124,7 @@ fn the_script_refuses_wrong_settings_for_hetzner_and_hides_the_token() {
         cloud.requests_during(|| cloud.expect(0, IPV4, "take", status, text))
     };
     assert!(!with("sed -i s/SERVER_ID=1/SERVER_ID=2/", 1, "is not this host").contains("POST"));
-    with("sed -i /TOKEN/s/w/r/g", 1, "token_readonly");
+    with("sed -i /TOKEN/s/w/r/g", 1, "forbidden");
     with("sed -i /TOKEN/s/w/x/g", 1, "unauthorized");
     for (change, text) in [
         ("chmod 604", "expected owner root and mode 600"),
@@ -148,6 +148,26 @@ fn the_script_refuses_wrong_settings_for_hetzner_and_hides_the_token() {
         cloud.set(&json!({ "hold": "" }));
         assert!(processes.contains("/actions/assign") && !processes.contains(&token()));
     });
+}
+
+#[test]
+fn the_guides_test_of_the_settings_needs_a_token_that_may_write_and_moves_nothing() {
+    let Some(cloud) = Hetzner::quick("hz-check") else { return };
+    let guide = section("guides/clouds.md", "Hetzner: floating IPs");
+    let step = blocks(&guide).into_iter().find(|block| block.0 == "sh").unwrap().1;
+    let step = step.replace("/usr/lib/standin/", "/run/shared/").replace("4711", "10");
+
+    cloud.reader.on(0, &step);
+    cloud.expect(0, ALIASES[0], "check", 0, "server 1 can take 10.0.1.10");
+    cloud.expect(0, (IPV4.0, "floating-ip 11"), "check", 1, "(expected the ID of");
+    assert!(!cloud.requests().contains("POST"), "{}", cloud.requests());
+
+    // On the server that has the address, even `take` would write nothing.
+    cloud.expect(0, IPV4, "take", 0, "");
+    cloud.reader.on(0, &format!("sed -i /TOKEN/s/w/r/g {SETTINGS}"));
+    let output = cloud.reader.execute(0, &step);
+    assert!(output.status == 1 && output.err.contains("cannot write with this token"), "{output:?}");
+    cloud.expect(0, ALIASES[0], "check", 1, "forbidden");
 }
 
 #[test]

@@ -18,7 +18,7 @@ NETWORK, IPV6_ID, BUDGET, PAGE_MAX, ALIASES_MAX = 7, 64, 3600, 50, 5
 WHEN = "2027-01-01T00:00:00+00:00"
 LOCATION = {"id": 1, "name": "test", "network_zone": "eu-central"}
 STATUS = {
-    "unauthorized": 401, "forbidden": 403, "token_readonly": 403, "resource_limit_exceeded": 403, "not_found": 404, "conflict": 409,
+    "unauthorized": 401, "forbidden": 403, "resource_limit_exceeded": 403, "not_found": 404, "conflict": 409,
     "invalid_input": 422, "floating_ip_assigned": 422, "ip_not_available": 422, "locked": 423, "protected": 423,
     "resource_locked": 423, "rate_limit_exceeded": 429, "server_error": 500, "maintenance": 503,
 }
@@ -67,7 +67,7 @@ def floating_ip(number: int) -> dict:
 def server(number: int) -> dict:
     return {
         "id": number, "name": f"server{number}", "created": WHEN, "status": "running", "labels": {},
-        "server_type": {"id": 1, "name": "test"}, "datacenter": {"id": 1, "name": "test", "location": LOCATION},
+        "server_type": {"id": 1, "name": "test"}, "location": LOCATION,
         # Server 3 has only IPv6 in public.
         "public_net": {
             "ipv4": None if number == 3 else {"ip": f"203.0.113.{number}"},
@@ -154,8 +154,8 @@ def answer(method: str, url: str, token: str, body: bytes) -> dict:
     switches.budget -= 1
     if token not in (WRITING_TOKEN, READING_TOKEN):
         raise ApiError("unauthorized")
-    if method == "POST" and token == READING_TOKEN:
-        raise ApiError("token_readonly")
+    if method != "GET" and token == READING_TOKEN:
+        raise ApiError("forbidden")
     path, _, query = url.partition("?")
     kinds = {
         "floating_ips": (floating, floating_ip), "servers": (aliases, server), "actions": (actions, actions.get),
@@ -172,6 +172,8 @@ def answer(method: str, url: str, token: str, body: bytes) -> dict:
             pass
         case "GET", kind, None:
             return {kind.removesuffix("s"): show(number)}
+        case "PUT", "servers", None if json.loads(body) == {}:
+            return {"server": server(number)}
         case "POST", "floating_ips", "assign":
             return assign(number, json.loads(body)["server"])
         case "POST", "floating_ips", "unassign":
@@ -221,7 +223,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             case _:
                 self.send(STATUS.get(code, 400), text)
 
-    do_POST = do_GET
+    do_POST = do_PUT = do_GET
 
     def send(self, status: int, text: str) -> None:
         self.send_response(status)
