@@ -114,7 +114,7 @@ groups:
           severity: warning
         annotations:
           summary: "A host of {{ $labels.job }} answers for a virtual IP without a lease"
-          description: "Google Cloud's guest agent has added a local route. `standin status` has the host and the remedy."
+          description: "Another program, such as a cloud's guest agent, has added a local route. `standin status` has the host and the remedy."
       - alert: StandinRecorderStopped
         expr: max by (job) (standin_problem{kind="recorder_stopped"}) > 0
         for: 5m
@@ -297,7 +297,7 @@ groups:
           summary: "The configuration on {{ $labels.instance }} was changed and not reloaded"
           description: "Its next start would use the changed files. Run `standin check` and `standin reload` there, or undo the edit."
       - alert: StandinHostDegraded
-        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|no_interface|group_split|node_list_not_stored|announcements_dropped|routes_failed|interface_unreachable|fence_fallback|guard_missing|hook_failed|timing_too_short"}) > 0
+        expr: max by (job, kind) (standin_problem{kind=~"no_answer|starting|shutting_down|udp_blocked|unheard|disconnected|other_network|no_interface|group_split|node_list_not_stored|announcements_dropped|routes_failed|endpoint_down|interface_unreachable|fence_fallback|guard_missing|hook_failed|timing_too_short"}) > 0
         for: 5m
         labels:
           severity: warning

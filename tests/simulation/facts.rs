@@ -20,6 +20,7 @@ const PRODUCED: &[(&str, &str, &[&str])] = &[
     ("LogLinesDropped", "log lines dropped: ", &["log-stall"]),
     ("PacketFence", "the packet fence has failed: ", &["fence-defeat"]),
     ("GuardMissing", "guard missing", &["kill-guard"]),
+    ("EndpointFailure", "the endpoint does not listen: ", &["endpoint-block"]),
     ("CannotRestart", "could not start again", &[" broken"]),
     ("BeaconInterfaces", "open beacons on eth1: ", &[]),
     ("InterfacesChosen", "interfaces chosen", &["omit-interface", "address-del", "readdress", " stop "]),

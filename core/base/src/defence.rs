@@ -5,6 +5,8 @@
 //!
 //! A *provisional* address is not announced in reply: the other host may be the partner of a split pair, and would reply
 //! in turn. It is announced once that host no longer answers the probe.
+//!
+//! A cloud's virtual network answers requests for any address itself. It is no other holder, so its answers are ignored.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
@@ -17,6 +19,8 @@ use crate::time::{Duration, Instant};
 
 /// A host that has an address answers a probe within this time.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(300);
+/// The hardware address with which Azure's virtual network answers.
+pub const AZURE_NETWORK: [u8; 6] = [0x12, 0x34, 0x56, 0x78, 0x9a, 0xbc];
 /// A host that answers none of so many probes in a row no longer has the address.
 const PROBES: u8 = 3;
 /// The shortest time between two warnings about an address.
@@ -75,6 +79,8 @@ pub struct Defence {
     rivals: BTreeMap<(IpAddr, String), Rival>,
     /// The hosts that keep answering, and when each was last heard.
     others: BTreeMap<IpAddr, (Instant, [u8; 6])>,
+    /// The hardware address with which the network itself answers for an address.
+    network: BTreeMap<IpAddr, [u8; 6]>,
     /// The next step of each reply, by its time.
     steps: BTreeSet<(Instant, IpAddr, String, Step)>,
     /// What follows the timeout of the probe that the host is sending.
@@ -107,6 +113,7 @@ impl Defence {
         }
         self.rivals.retain(|(address, _), _| self.held.contains_key(address));
         self.others.retain(|address, _| self.held.contains_key(address));
+        self.network.retain(|address, _| self.held.contains_key(address));
         all.iter()
             .filter(|one| before.get(&one.address).is_none_or(|on| !on.contains(&one.interface)))
             .collect()
@@ -137,6 +144,10 @@ impl Defence {
 
     /// Takes in a claim. Returns whether the host should log a warning.
     pub fn claimed(&mut self, now: Instant, Claim { address, interface, mac, to_all }: Claim) -> bool {
+        if mac == AZURE_NETWORK || (!to_all && self.network.get(&address) == Some(&mac)) {
+            return false;
+        }
+
         let place = (address, interface);
         // After the lease the claim may be the rightful holder's.
         if self.has_lapsed(now) || !self.held.contains_key(&address) {
@@ -163,6 +174,18 @@ impl Defence {
         }
         self.rivals.insert(place, rival);
         warns
+    }
+
+    /// Takes in an answer to a request that was addressed to no host. Only the network itself gives one.
+    pub fn network_answered(&mut self, address: IpAddr, mac: [u8; 6]) {
+        if !self.held.contains_key(&address) {
+            return;
+        }
+
+        self.network.insert(address, mac);
+        if self.others.get(&address).is_some_and(|(_, other)| *other == mac) {
+            self.others.remove(&address);
+        }
     }
 
     /// Whether another host has claimed a provisional address since the last call.
@@ -332,6 +355,29 @@ mod tests {
         // After a minute of silence, the last one may be left over from a move again.
         let warns = [0, 1_200, 2_100, 30_000, 63_000, 130_000].map(|ms| claim(&mut defence, ms, false));
         assert_eq!(warns, [false, false, true, false, true, false]);
+    }
+
+    #[test]
+    fn answers_of_the_network_are_ignored() {
+        let mut defence = holder();
+        defence.network_answered(ADDRESS, [2; 6]);
+        assert!(play(&mut defence, &[0, 3_000, 9_000], false).iter().all(Vec::is_empty));
+        assert_eq!(defence.other_holders(at(10_000)).count(), 0);
+    }
+
+    #[test]
+    fn a_host_is_reported_although_the_network_answers_too() {
+        let mut defence = holder();
+        defence.network_answered(ADDRESS, [4; 6]);
+        assert_eq!([0, 3_000].map(|ms| claim(&mut defence, ms, false)), [false, true]);
+    }
+
+    #[test]
+    fn a_reported_holder_is_forgotten_when_it_turns_out_to_be_the_network() {
+        let mut defence = holder();
+        assert_eq!([0, 3_000].map(|ms| claim(&mut defence, ms, false)), [false, true]);
+        defence.network_answered(ADDRESS, [2; 6]);
+        assert_eq!(defence.other_holders(at(3_000)).count(), 0);
     }
 
     #[test]

@@ -12,6 +12,7 @@ use crate::api::notice::Notice;
 use crate::api::status::{KeyStatus, OtherHolder};
 use crate::changes::Changed;
 use crate::context::Context;
+use crate::reachability::endpoint::Endpoint;
 
 /// What the host has reported beside its interfaces and addresses.
 #[derive(Clone, Debug, Default)]
@@ -36,6 +37,8 @@ pub(crate) struct HostFacts {
     pub(crate) recorder_stopped: Option<String>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) local_routes: Vec<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) endpoint: Endpoint,
 }
 
 impl HostFacts {
@@ -62,6 +65,10 @@ impl HostFacts {
             Fact::CannotStore(why) => self.cannot_store = why,
             Fact::RecorderStopped(why) => self.recorder_stopped = why,
             Fact::LocalRoutes(addresses) => self.local_routes = addresses,
+            Fact::EndpointFailure(why) => {
+                self.endpoint.reported(cx.now, why);
+                return Changed::OFFERS;
+            }
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err(),
             Fact::Host(_)

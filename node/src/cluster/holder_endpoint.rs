@@ -4,17 +4,19 @@
 //! clock for each request, so the 200 of a driver that hangs expires by itself. The driver withdraws a 200 before it publishes
 //! a later end, and before it sends any datagram that lets another node take over. Neither thread waits for the other.
 
-use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use hyper::StatusCode;
-use standin_cluster::{Cluster, HolderAnswer};
+use standin_cluster::{Cluster, Fact, HolderAnswer};
+use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
 
 use crate::clock::{Clock, steady_now};
-use crate::runtime::http::{self, Limits, Server, Site};
+use crate::os::mutex::lock;
+use crate::runtime::http::{self, Binding, Limits, Server, Site};
 
 /// The body of each answer. Monitors may match these words.
 const WORDS: [(HolderAnswer, &str); 5] = [
@@ -27,7 +29,7 @@ const WORDS: [(HolderAnswer, &str); 5] = [
 const SERVING: u8 = HolderAnswer::Serving as u8;
 
 /// The driver's side.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct HolderEndpoint {
     server: Server<Shared>,
     /// The same as the server has; none while the option is not set.
@@ -46,12 +48,23 @@ struct Table {
     lease_end: AtomicU64,
 }
 
-#[derive(Debug, Default)]
-struct Shared(watch::Sender<Arc<Table>>);
+#[derive(Debug)]
+struct Shared {
+    table: watch::Sender<Arc<Table>>,
+    facts: UnboundedSender<Fact>,
+    /// The last [`Fact::EndpointFailure`].
+    reported: Mutex<Option<String>>,
+}
 
 impl HolderEndpoint {
+    /// It reports to the machine whether it listens.
+    pub(super) fn new(facts: UnboundedSender<Fact>) -> Self {
+        let shared = Shared { table: watch::Sender::default(), facts, reported: Mutex::default() };
+        Self { server: Server::new(shared), table: None, confirmed: None, updated: None }
+    }
+
     /// Follows a file that has become active. An address that stays keeps its answer, so that a reload fails no probe.
-    pub(super) fn configure(&mut self, listen: Option<SocketAddr>, addresses: impl Iterator<Item = IpAddr>) {
+    pub(super) fn configure(&mut self, listen: Option<Binding>, addresses: impl Iterator<Item = IpAddr>) {
         let old = self.table.take().unwrap_or_default();
         if listen.is_some() {
             let answer = |address| old.answer(address).unwrap_or(HolderAnswer::Standby as u8);
@@ -62,8 +75,8 @@ impl HolderEndpoint {
             self.table = Some(Arc::new(Table { answers, lease_end }));
         }
         (self.confirmed, self.updated) = (None, None);
-        self.server.site.0.send_replace(self.table.clone().unwrap_or_default());
-        self.server.listen(listen);
+        self.server.site.table.send_replace(self.table.clone().unwrap_or_default());
+        self.server.listen_at_all(listen.as_slice());
     }
 
     /// Withdraws each 200 that no longer holds, and then publishes the lease. To be called at the end of each turn.
@@ -136,9 +149,17 @@ impl Site for Shared {
 
     async fn respond(&self, path: &str) -> Option<http::Response> {
         let address = parse_address(path.strip_prefix("/holder/")?)?;
-        let table = Arc::clone(&self.0.borrow());
+        let table = Arc::clone(&self.table.borrow());
         let (status, word) = table.verdict(address).unwrap_or((StatusCode::NOT_FOUND, "unknown\n"));
         Some(http::text(status, word))
+    }
+
+    fn listen_attempted(&self, failure: Option<String>) {
+        let mut reported = lock(&self.reported);
+        if *reported != failure {
+            reported.clone_from(&failure);
+            let _ = self.facts.send(Fact::EndpointFailure(failure));
+        }
     }
 }
 
@@ -155,7 +176,8 @@ mod tests {
     #[test]
     fn a_200_ends_with_the_lease_and_survives_a_reload() {
         let [served, other, added] = [1, 2, 3].map(|host| IpAddr::from([192, 0, 2, host]));
-        let (mut endpoint, listen) = (HolderEndpoint::default(), Some(([127, 0, 0, 1], 0).into()));
+        let mut endpoint = HolderEndpoint::new(tokio::sync::mpsc::unbounded_channel().0);
+        let listen = Some(Binding::required(([127, 0, 0, 1], 0).into()));
         endpoint.configure(listen, [other, served].into_iter());
         let table = endpoint.table.clone().unwrap();
         table.answers[0].1.store(SERVING, Ordering::SeqCst);

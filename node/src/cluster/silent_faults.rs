@@ -65,7 +65,7 @@ pub(super) fn watch(facts: &UnboundedSender<Fact>, port: u16) {
     });
 }
 
-/// Reports for which of the configured addresses a cloud's guest agent has added a local route. The caller sends those addresses.
+/// Reports for which of the configured addresses another program has added a local route. The caller sends those addresses.
 pub(super) fn watch_local_routes(facts: UnboundedSender<Fact>) -> watch::Sender<Arc<[IpAddr]>> {
     let (sender, mut configured) = watch::channel(Arc::<[IpAddr]>::default());
     spawn_local(async move {

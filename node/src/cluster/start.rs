@@ -240,7 +240,7 @@ async fn drive<E: Extension>(
     relay.set_ring(recorder.ring());
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
-    let views = Views::new(metrics, &active.file, &records, clock);
+    let views = Views::new(metrics, &active.file, &records, clock, facts.clone());
     drop(records);
     let machine = extension.wrap(Cluster::new(startup));
     let probes =

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use standin_cluster::{Cluster, MoveRecord, Problem, ServiceState, Status, Warning};
+use standin_cluster::{Cluster, Fact, MoveRecord, Problem, ServiceState, Status, Warning};
 use standin_core::time::{Duration, Instant};
+use tokio::sync::mpsc::UnboundedSender;
 
 use super::ClusterFile;
 use super::active::Active;
@@ -66,14 +67,19 @@ pub(super) struct Views {
 
 impl Views {
     /// `stored`: the moves that earlier daemons have recorded.
-    pub(super) fn new(metrics: NodeMetrics, file: &ClusterFile, stored: &[Record], clock: Clock) -> Self {
-        let (page, endpoint) = (StatusPage::new(stored, clock), HolderEndpoint::default());
+    pub(super) fn new(
+        metrics: NodeMetrics,
+        file: &ClusterFile,
+        stored: &[Record],
+        clock: Clock,
+        facts: UnboundedSender<Fact>,
+    ) -> Self {
         let mut views = Self {
             metrics,
             service: Service::begin(),
             checks: ChecksFile::default(),
-            page,
-            endpoint,
+            page: StatusPage::new(stored, clock),
+            endpoint: HolderEndpoint::new(facts),
             shown: None,
         };
         views.configure(file);
@@ -84,7 +90,7 @@ impl Views {
     pub(super) fn configure(&mut self, file: &ClusterFile) {
         let addresses = || file.addresses.iter().map(|one| one.public.address);
         self.page.configure(file.status_page, addresses());
-        self.endpoint.configure(file.holder_endpoint, addresses());
+        self.endpoint.configure(file.holder_endpoint_binding(), addresses());
     }
 
     pub(super) fn follow_clock(&mut self, offset: i64) {

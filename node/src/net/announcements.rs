@@ -104,6 +104,18 @@ impl Net {
         self.probe_on(interface, vec![address]).await;
     }
 
+    /// Finds out whether the network itself answers for an address. Its reply arrives before those to later packets.
+    pub(super) async fn ask_nobody(&self, interface: &str, address: IpAddr) {
+        let is_balanced = lock(&self.shared.balanced).contains(&address);
+        if is_balanced
+            && let IpAddr::V4(address) = address
+            && let Ok(link) = self.link(interface).await
+            && let Some(mac) = link.mac.filter(|_| !link.loopback)
+        {
+            let _ = self.shared.packets.frames(link.index, &[arp::request_to_nobody(mac, address)]);
+        }
+    }
+
     async fn probe_on(&self, interface: &str, addresses: Vec<IpAddr>) {
         let Ok(link) = self.link(interface).await else { return };
         for address in addresses {

@@ -8,6 +8,11 @@ const FRAME: usize = 64;
 const REQUEST: u16 = 1;
 const REPLY: u16 = 2;
 
+/// A hardware address that no host has: it is reserved for documentation (RFC 9542).
+const NOBODY: [u8; 6] = [0x00, 0x00, 0x5e, 0x00, 0x53, 0x00];
+/// The sender of a request to [`NOBODY`], by which its reply is recognised: the dummy address of RFC 7600.
+const DUMMY: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+
 /// The broadcast reply that follows a [`request`] for one's own address. Some neighbours heed only one of the two.
 pub(super) fn gratuitous_reply(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
     frame(REPLY, mac, address, mac, address)
@@ -23,6 +28,19 @@ pub(super) fn frames(mac: [u8; 6], address: Ipv4Addr) -> [Vec<u8>; 2] {
 /// (RFC 5227).
 pub(super) fn probe(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
     request(mac, Ipv4Addr::UNSPECIFIED, address)
+}
+
+/// A request in a frame that is addressed to no host, so a host that has the address drops it. A cloud's virtual network
+/// intercepts ARP, and answers it like any other.
+pub(super) fn request_to_nobody(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
+    let mut frame = request(mac, DUMMY, address);
+    frame[..NOBODY.len()].copy_from_slice(&NOBODY);
+    frame
+}
+
+/// Whether an ARP packet, without its Ethernet header, answers a [`request_to_nobody`].
+pub(super) fn is_from_network(packet: &[u8]) -> bool {
+    is_reply(packet) && packet.get(24..28) == Some(&DUMMY.octets())
 }
 
 /// An ordinary request.

@@ -21,7 +21,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
 
 use super::address_filter::Field;
-use super::ndp;
+use super::{arp, ndp};
 use crate::clock::Clock;
 use crate::os::mutex::lock;
 
@@ -143,6 +143,8 @@ pub(super) struct Claim {
     pub(super) index: usize,
     /// Whether the neighbours have heard it too.
     to_all: bool,
+    /// Whether the sender has shown by this packet that it is the network itself, and no host.
+    pub(super) is_from_network: bool,
 }
 
 /// A socket that receives the ARP packets of all interfaces, and does not block.
@@ -198,6 +200,10 @@ impl Listener {
                             continue;
                         };
                         let Some(interface) = contested(claim, interfaces).await else { continue };
+                        if claim.is_from_network {
+                            lock(&held.defence).network_answered(address, mac);
+                            continue;
+                        }
                         let heard = defence::Claim { address, interface, mac, to_all };
                         if held.update(|defence, now| defence.claimed(now, heard)) {
                             warn(claim);
@@ -220,12 +226,13 @@ pub(super) fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
     if matches!(from.pkttype(), libc::PACKET_OUTGOING | libc::PACKET_OTHERHOST) {
         return None;
     }
-    let (mac, address) = match sender(packet) {
+    let (mac, address): (_, IpAddr) = match sender(packet) {
         Some((mac, address)) => (mac, address.into()),
         None => (from.addr()?, ndp::advertised(packet)?.into()),
     };
     let to_all = matches!(from.pkttype(), libc::PACKET_BROADCAST | libc::PACKET_MULTICAST);
-    Some(Claim { mac, address, index: from.ifindex(), to_all })
+    let is_from_network = address.is_ipv4() && arp::is_from_network(packet);
+    Some(Claim { mac, address, index: from.ifindex(), to_all, is_from_network })
 }
 
 /// The sender that an ARP packet names. A probe's address is 0.0.0.0, which no host has.

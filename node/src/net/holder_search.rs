@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::socket::{LinkAddr, recvfrom};
 use socket2::Socket;
+use standin_base::defence::AZURE_NETWORK;
 use standin_core::address_options::is_link_local;
 use standin_core::host::Placed;
 
@@ -17,6 +18,7 @@ use super::kernel_state::KernelState;
 use super::netlink::Link;
 use super::raw_sockets::RawSockets;
 use super::{Net, arp, ndp};
+use crate::os::mutex::lock;
 use crate::os::thread_pool::spawn_blocking;
 
 /// How often each address is asked for: a probe or its answer may be lost.
@@ -31,19 +33,34 @@ pub(super) struct Search {
     /// Each address with the index of an interface, and that interface's hardware address.
     probes: BTreeMap<(IpAddr, u32), [u8; 6]>,
     own_macs: BTreeSet<[u8; 6]>,
-    holders: BTreeMap<IpAddr, [u8; 6]>,
+    holders: BTreeMap<IpAddr, BTreeSet<[u8; 6]>>,
+    /// The hardware addresses with which the network itself has answered.
+    network_macs: BTreeSet<[u8; 6]>,
     /// Who has replied, by the interface on which it was asked.
     replies: BTreeMap<u32, [u8; 6]>,
     sender: RawSockets,
 }
 
 impl Net {
-    /// The other hosts that answer for these addresses, within about a second. An interface without Ethernet has no
-    /// neighbours to ask.
+    /// Who else answers for these addresses, within about a second. An interface without Ethernet has no neighbours to ask.
+    /// An answer of a cloud's network counts, because it may stand for a host.
     ///
     /// # Errors
     /// If no interface has Ethernet, the probes cannot be sent, or answers cannot be received.
     pub(crate) async fn find_holders(&self, places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
+        let search = self.prepare_search(places).await?;
+        // Closing a packet socket blocks for longer than heartbeats may wait.
+        spawn_blocking(|| search.find_all()).await?
+    }
+
+    /// As [`find_holders`](Self::find_holders), but without the answers that the network gives itself.
+    pub(crate) async fn find_other_hosts(&self, places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
+        let search = self.prepare_search(places).await?;
+        let balanced = lock(&self.shared.balanced).clone();
+        spawn_blocking(move || search.find_hosts(&balanced)).await?
+    }
+
+    async fn prepare_search(&self, places: &[Placed]) -> io::Result<Search> {
         let prepare = |state: &KernelState| {
             let mut search = Search::new(state);
             for place in places {
@@ -57,8 +74,7 @@ impl Net {
                 "no interface has Ethernet. Make sure that the other hosts are off, and use `--no-probe`",
             ));
         }
-        // Closing a packet socket blocks for longer than heartbeats may wait.
-        spawn_blocking(|| search.run()).await?
+        Ok(search)
     }
 }
 
@@ -72,15 +88,50 @@ impl Search {
         self.probes.extend(link.mac.map(|mac| ((address, link.index), mac)));
     }
 
-    fn run(mut self) -> io::Result<Vec<OtherHolder>> {
+    fn find_all(mut self) -> io::Result<Vec<OtherHolder>> {
         let sockets = self.open()?;
+        self.run(&sockets)?;
+        Ok(self.into_holders())
+    }
+
+    fn find_hosts(mut self, balanced: &BTreeSet<IpAddr>) -> io::Result<Vec<OtherHolder>> {
+        let sockets = self.open()?;
+        self.run(&sockets)?;
+
+        if self.holders.keys().any(|address| balanced.contains(address)) {
+            for (&(address, index), &mac) in &self.probes {
+                if let IpAddr::V4(asked) = address
+                    && self.holders.contains_key(&address)
+                    && balanced.contains(&address)
+                {
+                    let _ = self.sender.frames(index, &[arp::request_to_nobody(mac, asked)]);
+                }
+            }
+            self.listen(&sockets, PROBE_TIMEOUT);
+        }
+
+        for macs in self.holders.values_mut() {
+            macs.retain(|mac| *mac != AZURE_NETWORK && !self.network_macs.contains(mac));
+        }
+        Ok(self.into_holders())
+    }
+
+    fn run(&mut self, sockets: &[Socket]) -> io::Result<()> {
         for _ in 0..ROUNDS {
-            self.round(&sockets, PROBE_TIMEOUT)?;
+            self.round(sockets, PROBE_TIMEOUT)?;
             if !self.holders.is_empty() {
                 break;
             }
         }
-        Ok(self.holders.into_iter().map(|(address, mac)| OtherHolder { address, mac: shown(mac) }).collect())
+        Ok(())
+    }
+
+    /// One for each address that has any.
+    fn into_holders(self) -> Vec<OtherHolder> {
+        self.holders
+            .into_iter()
+            .filter_map(|(address, macs)| Some(OtherHolder { address, mac: shown(*macs.first()?) }))
+            .collect()
     }
 
     /// The sockets for the answers.
@@ -141,7 +192,11 @@ impl Search {
                         && !self.own_macs.contains(&claim.mac)
                         && self.concerns(claim.address, claim.index)
                     {
-                        self.holders.insert(claim.address, claim.mac);
+                        if claim.is_from_network {
+                            self.network_macs.insert(claim.mac);
+                            continue;
+                        }
+                        self.holders.entry(claim.address).or_default().insert(claim.mac);
                         let index = claim.index as u32;
                         // A host that cannot send still receives the requests of others.
                         let is_request = claim.address.is_ipv4() && !arp::is_reply(&packet);

@@ -116,6 +116,8 @@ struct Shared {
     held: Arc<duplicate_address::Held>,
     /// The addresses, each with an interface, whose probe waits until they are among `held`.
     postponed_probes: std::sync::Mutex<BTreeSet<(IpAddr, String)>>,
+    /// The addresses for which the network itself may answer.
+    balanced: std::sync::Mutex<BTreeSet<IpAddr>>,
     /// For IPv4 and for IPv6.
     listeners: [OnceLock<AbortHandle>; 2],
     defender: OnceLock<AbortHandle>,
@@ -158,6 +160,7 @@ impl Net {
             ask,
             held,
             postponed_probes: std::sync::Mutex::default(),
+            balanced: std::sync::Mutex::default(),
             listeners,
             defender,
         };
@@ -229,6 +232,12 @@ impl Net {
     /// From now on IPv4 addresses get a metric, and these IPv6 addresses are not deprecated.
     pub(crate) fn configure_addresses(&self, preferred: BTreeSet<IpAddr>) {
         self.shared.requests.send(Request::Configure(preferred));
+    }
+
+    /// From now on, whoever answers for one of these addresses is tested for being the network itself. For other addresses
+    /// that is not safe: a switch that suppresses ARP passes the test on behalf of a real host.
+    pub(crate) fn set_balanced(&self, addresses: BTreeSet<IpAddr>) {
+        *lock(&self.shared.balanced) = addresses;
     }
 
     /// From now on attaches the packet fence to an interface before it adds an address there.
@@ -345,6 +354,7 @@ impl Net {
             let (Packet::Announcement(address, interface) | Packet::Probe(address, interface)) = &packet;
             // An address is held from before the kernel has it until after it has gone.
             if net.has_address(interface, *address).await {
+                net.ask_nobody(interface, *address).await;
                 match packet {
                     Packet::Announcement(..) => _ = net.announce(interface, *address).await,
                     Packet::Probe(..) => net.probe(interface, *address).await,

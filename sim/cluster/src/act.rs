@@ -82,6 +82,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Fence(who, _)
         | Verb::Announcements(who, _)
         | Verb::Uplink(who, _)
+        | Verb::Endpoint(who, _)
         | Verb::Rename(who, _)
         | Verb::Gateway(who, _)
         | Verb::DefaultRoute(who, _)
@@ -209,6 +210,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         Verb::Gateway(_, answers) => host::faults_mut(world, host).is_ignored_by_gateway = !answers,
         Verb::DefaultRoute(_, exists) => host::faults_mut(world, host).lacks_default_route = !exists,
         Verb::Uplink(_, works) => reach::set_uplink(layout, world, host, *works),
+        Verb::Endpoint(_, is_free) => set_endpoint(world, host, *is_free),
         Verb::Rename(_, is_new) => host::rename_interface(layout, world, host, *is_new),
         Verb::Port(behind, works) => reach::set_port(layout, world, behind, *works),
         Verb::Beacons(_, dropped) => host::faults_mut(world, host).dropped_beacons = *dropped,
@@ -304,6 +306,17 @@ fn hang_service(world: &mut World<impl Simulated>, host: HostId, check: &str) {
     show_services_to_clients(world, host);
 }
 
+/// The client stands for one behind a load balancer, so it gets no answer from a host whose endpoint does not listen.
+fn set_endpoint(world: &mut World<impl Simulated>, host: HostId, is_free: bool) {
+    if host::faults(world, host).blocks_endpoint != is_free {
+        return;
+    }
+
+    host::faults_mut(world, host).blocks_endpoint = !is_free;
+    show_services_to_clients(world, host);
+    world.report(host, host::endpoint_failure(!is_free));
+}
+
 fn needs(address: &AddressConfig, service: &String) -> bool {
     options::names(address, service) || address.units.contains(service)
 }
@@ -312,7 +325,7 @@ fn show_services_to_clients(world: &mut World<impl Simulated>, host: HostId) {
     let (faults, config) = (host::faults(world, host), host::active_config(world, host));
     let mut failed = faults.stopped.iter().chain(&faults.hung);
     let is_down = failed.any(|name| !config.addresses.iter().any(|one| needs(one, name)));
-    world.set_service_down(host, is_down);
+    world.set_service_down(host, is_down || faults.blocks_endpoint);
     show_addresses_without_service(world, host);
 }
 
@@ -339,6 +352,7 @@ pub(super) fn heal(layout: &Layout, world: &mut World<impl Simulated>) {
         host::files_mut(world, host).drain_removed |= world.disk(host).remove(host::DRAINED);
         remove_cut_list(layout, world, host);
         act_on(layout, world, host, &Verb::Uplink(Target::One(host), true));
+        set_endpoint(world, host, true);
         host::rename_interface(layout, world, host, false);
         *host::faults_mut(world, host) = Faults::default();
         world.set_service_down(host, false);

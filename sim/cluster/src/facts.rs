@@ -104,7 +104,8 @@ const RISKS: [Named<Risk>; 10] = [
     (|it| matches!(it, Risk::FenceFallback { .. }), "fence-fallback"),
 ];
 
-const WARNINGS: [Named<Warning>; 37] = [
+const WARNINGS: [Named<Warning>; 38] = [
+    (|it| matches!(it, Warning::EndpointDown { .. }), "endpoint-down"),
     (|it| matches!(it, Warning::NoBeacons { .. }), "no-beacons"),
     (|it| matches!(it, Warning::UnitStopping { .. }), "unit-stopping"),
     (|it| matches!(it, Warning::AwaitsContact), "awaits-contact"),

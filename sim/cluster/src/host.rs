@@ -35,7 +35,7 @@ use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{record_run, run_check, run_hook};
 use self::findings::find_holders;
-pub(super) use self::findings::{interface_problems, packet_fence_state};
+pub(super) use self::findings::{endpoint_failure, interface_problems, packet_fence_state};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
 pub(super) use self::stored::Files;
@@ -92,6 +92,8 @@ pub(super) struct Faults {
     pub(super) drops_announcements: bool,
     /// Its interfaces on the clients' network are bridges whose uplink is down.
     pub(super) lacks_uplink: bool,
+    /// Another program has the port of its `holder-endpoint`.
+    pub(super) blocks_endpoint: bool,
     /// Its first interface on the clients' network has another name than the layout's.
     is_renamed: bool,
     pub(super) dropped_beacons: Dropped,
@@ -498,6 +500,9 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::ReadNodeList => {
                 files_mut(world, host).kept_connections.clear();
                 files_mut(world, host).served_until = None;
+                if faults(world, host).blocks_endpoint {
+                    world.report_soon(host, endpoint_failure(true));
+                }
                 if faults(world, host).lacks_uplink {
                     world.report_soon(host, interface_problems(interfaces(self, world, host), true));
                 }

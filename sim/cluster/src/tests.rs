@@ -58,6 +58,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "unit n0 web.service start",
         "unit n0 web.service slow-start 20s",
         "uplink-down n0 and uplink-up all",
+        "endpoint-block n0 and endpoint-free all",
         "interface-rename n0 and interface-rename-back all",
         "gateway-ignore n0 and gateway-answer all",
         "default-route-del n0 and default-route-add all",

@@ -128,6 +128,8 @@ fn fact(fact: &Fact) -> String {
         Fact::PacketFence(Ok(())) => "the packet fence works".to_owned(),
         Fact::PacketFence(Err(why)) => format!("the packet fence has failed: {why}"),
         Fact::GuardMissing(false) => "the guard runs".to_owned(),
+        Fact::EndpointFailure(None) => "the endpoint listens".to_owned(),
+        Fact::EndpointFailure(Some(why)) => format!("the endpoint does not listen: {why}"),
         Fact::CannotRestart(None) => "the daemon could start again".to_owned(),
         Fact::CannotRestart(Some(why)) => format!("the daemon could not start again: {why}"),
         Fact::Key(_) => "status of the cluster key".to_owned(),

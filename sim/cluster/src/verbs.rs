@@ -84,6 +84,8 @@ pub(super) const VERBS: &[&str] = &[
     "announcements-pass",
     "uplink-down",
     "uplink-up",
+    "endpoint-block",
+    "endpoint-free",
     "interface-rename",
     "interface-rename-back",
     "gateway-ignore",
@@ -206,6 +208,8 @@ pub(crate) enum Verb {
     Announcements(Target, bool),
     /// Whether the uplink of the host's bridges works.
     Uplink(Target, bool),
+    /// Whether the port of the host's `holder-endpoint` is free.
+    Endpoint(Target, bool),
     /// Whether the host's first interface on the clients' network has another name than at first.
     Rename(Target, bool),
     /// Whether the gateway answers the host's probes.
@@ -357,6 +361,7 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "announcements-drop" | "announcements-pass" => {
             Verb::Announcements(words.who()?, first.text == "announcements-pass")
         }
+        "endpoint-block" | "endpoint-free" => Verb::Endpoint(words.who()?, first.text == "endpoint-free"),
         "uplink-down" | "uplink-up" => Verb::Uplink(words.who()?, first.text == "uplink-up"),
         "interface-rename" | "interface-rename-back" => {
             Verb::Rename(words.who()?, first.text == "interface-rename")
@@ -530,6 +535,7 @@ impl Verb {
             Self::Fence(who, false) => Self::Fence(who, true),
             Self::Announcements(who, false) => Self::Announcements(who, true),
             Self::Uplink(who, false) => Self::Uplink(who, true),
+            Self::Endpoint(who, false) => Self::Endpoint(who, true),
             Self::Rename(who, true) => Self::Rename(who, false),
             Self::Gateway(who, false) => Self::Gateway(who, true),
             Self::DefaultRoute(who, false) => Self::DefaultRoute(who, true),

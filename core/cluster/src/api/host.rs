@@ -405,8 +405,10 @@ pub enum Fact {
     CannotStore(Option<String>),
     /// Why the flight recorder has stopped, although it is enabled; none if it records again.
     RecorderStopped(Option<String>),
-    /// The floating addresses for which the guest agent of Google Cloud has added a local route on this host.
+    /// The floating addresses for which another program has added a local route on this host.
     LocalRoutes(Vec<IpAddr>),
+    /// Why `holder-endpoint` does not listen; none if it does again, or is no longer configured.
+    EndpointFailure(Option<String>),
 }
 
 /// What the operator asks for.

@@ -167,6 +167,7 @@ fn of_warning(warning: &mut Warning, visit: Visit<'_>) {
     match warning {
         Warning::NotReloaded { file, .. } => visit(PrivateText::ConfigFile, file),
         Warning::RoutesFailed { problem, .. }
+        | Warning::EndpointDown { problem, .. }
         | Warning::ClaimFailing { problem, .. }
         | Warning::HookFailed { problem, .. }
         | Warning::UnitFailed { problem, .. }

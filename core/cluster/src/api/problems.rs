@@ -439,6 +439,14 @@ problems! {
             interfaces: Vec<String>,
         } => "no beacons have ever passed on {}, so this pair does not fail over when a host falls silent: add a witness, \
             or set `beacons = false` and reload, which permits split brain if heartbeats fail", interfaces.join(", ");
+        /// A node's `holder-endpoint` has not listened for five seconds, so it serves addresses only if no other node can.
+        "endpoint_down" EndpointDown {
+            /// That node.
+            node: NodeName,
+            /// The endpoint's address, and the error.
+            problem: String,
+        } => "`holder-endpoint` does not listen on node {node} ({problem}), so a load balancer sends no client there: \
+            free the port, or give the option only a port";
     }
 }
 

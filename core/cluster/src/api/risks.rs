@@ -115,7 +115,7 @@ problems! {
             why: String,
         } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that; \
             if this stays, drain the node and restart its daemon";
-        /// A node has a local route of Google Cloud's guest agent, and so answers for addresses that it does not hold.
+        /// A node has a local route of another program, and so answers for addresses that it does not hold.
         "local_route" LocalRoute {
             /// That node.
             node: NodeName,
@@ -163,8 +163,9 @@ problems! {
 
 impl Risk {
     /// The cause and remedy of [`Risk::LocalRoute`], for `standin check`.
-    pub const LOCAL_ROUTE_ADVICE: &'static str = "even without a lease, because Google Cloud's guest agent has added a local route \
-        (`proto 66`): set `ip_forwarding = false` under `[NetworkInterfaces]` in /etc/default/instance_configs.cfg, and reboot that host";
+    pub const LOCAL_ROUTE_ADVICE: &'static str = "even without a lease, because another program has added a local route \
+        (see `ip route show table local`): remove it. On Google Cloud, set `ip_forwarding = false` under `[NetworkInterfaces]` in \
+        /etc/default/instance_configs.cfg, disable nm-cloud-setup, and reboot that host";
 }
 
 fn describe_no_standby(node: &NodeName, addresses: &[IpAddr], failing: &[FailingCheck]) -> String {

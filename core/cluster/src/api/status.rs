@@ -165,7 +165,7 @@ pub struct NodeStatus {
     /// machine reads no files.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub unsafe_files: Option<String>,
-    /// The floating addresses for which Google Cloud's guest agent has added a local route there.
+    /// The floating addresses for which another program has added a local route there.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub local_routes: Vec<IpAddr>,
     /// What it reports of its units and checks, apart from their states.

@@ -75,6 +75,7 @@ fn may_be_on_probation(view: &View<'_>) -> bool {
     let has_known_problem = view.details().is_some_and(|details| {
         details.interfaces.iter().any(|one| one.problem.is_some())
             || details.services.iter().any(|one| one.problem.is_some())
+            || details.endpoint_failure.is_some()
     });
     !view.lists.impaired().is_empty() && !has_known_problem
 }

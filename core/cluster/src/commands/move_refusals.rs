@@ -82,6 +82,7 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let otherwise = match () {
         () if details.unplaced.contains(&address) => "it has no interface for it",
         () if details.unannounced.contains(&address) => "its kernel drops the announcements",
+        () if overview.host.endpoint.has_failed() => "its `holder-endpoint` does not listen",
         () if overview.beacons.is_on_probation() => "nothing has answered on its link yet",
         () if view.lists.rank(address).is_impaired() => "it has recently failed to acquire it, see its log",
         () => "a check of the address has not run yet",

@@ -55,6 +55,7 @@ pub(super) const fn is_failure(reason: &Reason, is_switching: bool) -> bool {
         | Obstacle::ScriptFailed
         | Obstacle::AnnouncementsDropped
         | Obstacle::RoutesFailed
+        | Obstacle::EndpointDown
         | Obstacle::Unreachable { .. }
         | Obstacle::Unclaimed
         | Obstacle::ClaimRefused { .. } => true,

@@ -214,6 +214,7 @@ impl Node {
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
                 | Fact::LocalRoutes(_)
+                | Fact::EndpointFailure(_)
                 | Fact::OtherVrfs(_)),
             ) => {
                 self.note_fact(cx, fact);

@@ -184,6 +184,7 @@ impl Node {
         self.poll_peers(cx);
         self.avoid_unreadable_partner(cx);
         self.addresses.poll_problems(cx);
+        self.changes.record(self.host.endpoint.poll(cx.now, self.addresses.local()));
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));
@@ -346,6 +347,7 @@ impl Node {
                 cx.now,
                 &mut self.quorum,
                 OfferInputs {
+                    endpoint: &self.host.endpoint,
                     settings: &self.settings,
                     peers: &self.peers,
                     health: &self.health,

@@ -19,6 +19,7 @@ use crate::health::HealthChecks;
 use crate::health::checks::Health;
 use crate::maintenance::MaintenanceState;
 use crate::quorum::Quorum;
+use crate::reachability::endpoint::Endpoint;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::heartbeat::NodeState;
@@ -239,7 +240,8 @@ impl OwnReport {
         quorum: &mut Quorum,
         inputs: OfferInputs<'_>,
     ) -> Changed {
-        let OfferInputs { settings, peers, health, addresses, beacons, maintenance, shutdown } = inputs;
+        let OfferInputs { settings, peers, health, addresses, beacons, maintenance, shutdown, endpoint } =
+            inputs;
         let rank = if shutdown.is_releasing() { Rank::None } else { self.eligibility };
         let mut lists = addresses.local().offers(rank);
         lists.checks.clone_from(&self.results);
@@ -280,6 +282,11 @@ impl OwnReport {
             lists.rank(*address) == Rank::Full
                 || is_paused && lists.rank(*address) == Rank::LastResort && quorum.leases().serves(*address)
         });
+        // A pin lasts until the address leaves, or it would fail back although all endpoints have failed.
+        if endpoint.has_failed() && !settings.plants.has(Plant::UnreachableAddressIsKept) {
+            endpoint.withhold(&mut lists, addresses.local());
+            self.pinned.retain(|address| addresses.local().holds(*address));
+        }
         lists.wants = self.pinned.iter().copied().collect();
         quorum.leases_mut().offer(now, &lists);
         Changed::STATUS.when(!self.state.stopping)
@@ -325,6 +332,7 @@ pub(crate) struct OfferInputs<'a> {
     pub(crate) beacons: &'a Beacons,
     pub(crate) maintenance: &'a MaintenanceState,
     pub(crate) shutdown: &'a Shutdown,
+    pub(crate) endpoint: &'a Endpoint,
 }
 
 #[cfg(test)]

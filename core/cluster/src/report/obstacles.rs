@@ -52,6 +52,7 @@ impl Overview<'_> {
         let no_link = view.without_link(interfaces.map(|one| &one.interfaces[..]));
         let failing = self.failing_check(&view, address);
         let claim = self.claim_obstacle(&view, address);
+        let has_no_endpoint = view.details().is_some_and(|details| details.endpoint_failure.is_some());
         Some(match no_link {
             _ if stopping => Obstacle::ShuttingDown,
             _ if self.quorum.membership().list().get(member).is_some_and(|entry| !entry.stays) => {
@@ -75,6 +76,7 @@ impl Overview<'_> {
             None if view.lists.rank(address).is_impaired() => unreachable
                 .or(claim)
                 .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
+                .or(has_no_endpoint.then_some(Obstacle::EndpointDown))
                 .unwrap_or(Obstacle::KernelRefused),
             None if view
                 .details()

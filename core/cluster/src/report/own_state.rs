@@ -62,6 +62,7 @@ impl Overview<'_> {
             cannot_store: self.host.cannot_store.clone(),
             recorder_stopped: self.host.recorder_stopped.clone(),
             local_routes: self.host.local_routes.clone(),
+            endpoint_failure: self.host.endpoint.problem().cloned(),
             router_watch: router_watch.into(),
             withdrawn: self.quorum.lately_withdrawn().iter().copied().collect(),
             blocked_streams: transport.blocked_streams().into(),

@@ -167,6 +167,9 @@ impl Overview<'_> {
         if !details.readded.is_empty() {
             warnings.push(Warning::AddressReadded { node, addresses: details.readded.clone() });
         }
+        if let Some(problem) = details.endpoint_failure.clone() {
+            warnings.push(Warning::EndpointDown { node, problem });
+        }
         if !details.unrouted.is_empty() {
             let (addresses, problem) = (details.unrouted.clone(), details.route_problem.clone());
             warnings.push(Warning::RoutesFailed { node, addresses, problem });

@@ -113,6 +113,9 @@ pub(crate) struct Details {
     pub(crate) router_watch: Vec<u8>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) local_routes: Vec<IpAddr>,
+    /// Why its `holder-endpoint` has not listened for some seconds.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) endpoint_failure: Option<String>,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -355,7 +358,7 @@ layouts! {
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
-        + recorder_stopped + router_watch + local_routes }
+        + recorder_stopped + router_watch + local_routes + endpoint_failure }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }

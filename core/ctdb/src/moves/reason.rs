@@ -164,6 +164,7 @@ impl Unfit {
             | Obstacle::LowerScore { .. }
             | Obstacle::Unclaimed
             | Obstacle::ClaimRefused { .. }
+            | Obstacle::EndpointDown
             | Obstacle::Unknown => Self::Unable,
         }
     }

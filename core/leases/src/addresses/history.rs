@@ -165,6 +165,7 @@ impl Pending {
                     Obstacle::NoLink { .. }
                     | Obstacle::Unreachable { .. }
                     | Obstacle::RoutesFailed
+                    | Obstacle::EndpointDown
                     | Obstacle::AnnouncementsDropped
                     | Obstacle::CheckDown { .. },
                 ),

@@ -103,6 +103,8 @@ pub enum Obstacle {
     AnnouncementsDropped,
     /// A route or rule of the address could not be installed.
     RoutesFailed,
+    /// Its `holder-endpoint` does not listen, so a load balancer cannot find it.
+    EndpointDown,
     /// Clients cannot reach this interface; `problem` follows its name in a sentence.
     Unreachable {
         /// Its name.
@@ -145,6 +147,7 @@ impl Reason {
                 | Obstacle::ScriptFailed
                 | Obstacle::AnnouncementsDropped
                 | Obstacle::ClaimRefused { .. }
+                | Obstacle::EndpointDown
                 | Obstacle::RoutesFailed => "refused",
                 Obstacle::Unclaimed => "claim",
                 Obstacle::Unknown => "unknown",
@@ -221,6 +224,7 @@ impl Obstacle {
             Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
             Self::ScriptFailed => "could not serve it: an event script failed there".into(),
             Self::AnnouncementsDropped => "could not announce it: its own kernel dropped the packets".into(),
+            Self::EndpointDown => "could not open the port of its `holder-endpoint`".into(),
             Self::RoutesFailed => "could not install its routes or rules".into(),
             Self::Unreachable { interface, problem } => {
                 format!("was cut off from clients: {interface} {problem}")

@@ -269,7 +269,9 @@ fn outlook(status: &Status, group: &[&AddressStatus], node: &NodeStatus) -> Verd
 )]
 fn keeps_off(warning: &Warning, host: &NodeStatus, address: IpAddr) -> bool {
     match warning {
-        Warning::InterfaceUnreachable { node, .. } => node.number == host.number,
+        Warning::InterfaceUnreachable { node, .. } | Warning::EndpointDown { node, .. } => {
+            node.number == host.number
+        }
         Warning::AnnouncementsDropped { node, addresses }
         | Warning::RoutesFailed { node, addresses, .. }
         | Warning::ClaimFailing { node, addresses, .. }

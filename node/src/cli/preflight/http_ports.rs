@@ -14,12 +14,12 @@ pub(super) fn warnings(file: &ClusterFile, own: IpAddr, has_daemon: bool) -> Vec
     let ports = [
         ("metrics", metrics.unwrap_or_default()),
         ("`status-page`", Vec::from_iter(file.status_page.map(Binding::required))),
-        ("`holder-endpoint`", Vec::from_iter(file.holder_endpoint.map(Binding::required))),
+        ("`holder-endpoint`", Vec::from_iter(file.holder_endpoint_binding())),
     ];
     let warning = |name: &str, binding: &Binding| {
         let error = binding.bind(name != "metrics").err()?;
         let is_own =
-            has_daemon && error.kind() == ErrorKind::AddrInUse && daemon_has_port(binding.address, own);
+            has_daemon && error.kind() == ErrorKind::AddrInUse && daemon_has_port(binding.address, own, file);
         // The daemon keeps the right to use ports below 1024, which a user who runs this may lack.
         (!is_own && error.kind() != ErrorKind::PermissionDenied)
             .then(|| format!("cannot serve {name} at {}: {error}", binding.address))
@@ -31,7 +31,7 @@ pub(super) fn warnings(file: &ClusterFile, own: IpAddr, has_daemon: bool) -> Vec
 }
 
 /// Whether the program that keeps others from binding an address is the daemon.
-fn daemon_has_port(address: SocketAddr, own: IpAddr) -> bool {
+fn daemon_has_port(address: SocketAddr, own: IpAddr, file: &ClusterFile) -> bool {
     let ask = |ip: IpAddr| {
         let stream = TcpStream::connect_timeout(&(ip, address.port()).into(), TIMEOUT).ok()?;
         Some(is_daemon(stream).unwrap_or(false))
@@ -40,6 +40,10 @@ fn daemon_has_port(address: SocketAddr, own: IpAddr) -> bool {
     let is_here = !address.ip().is_unspecified() && UdpSocket::bind((address.ip(), 0)).is_ok();
     if is_here && let Some(answer) = ask(address.ip()) {
         return answer;
+    }
+    // A socket on a floating address cannot be asked on a standby. If it is another program's, the status has a problem.
+    if !is_here && file.holder_endpoint_binding() == Some(Binding::optional(address)) {
+        return true;
     }
     // The daemon may still listen at another address of this host.
     [Ipv4Addr::LOCALHOST.into(), own].into_iter().any(|ip| ask(ip) == Some(true))

@@ -25,7 +25,7 @@ pub(super) fn warnings(file: &ClusterFile, host: &Host, running: Option<&Status>
         }
     }
     let mut by_machine = BTreeMap::<_, Vec<_>>::new();
-    for holder in find(&places).unwrap_or_default() {
+    for holder in find(&places, file).unwrap_or_default() {
         by_machine.entry(holder.mac).or_default().push(holder.address);
     }
     let lines = by_machine.into_iter().filter_map(|(mac, addresses)| {
@@ -38,11 +38,15 @@ pub(super) fn warnings(file: &ClusterFile, host: &Host, running: Option<&Status>
     lines.collect()
 }
 
-fn find(places: &[Placed]) -> io::Result<Vec<OtherHolder>> {
+fn find(places: &[Placed], file: &ClusterFile) -> io::Result<Vec<OtherHolder>> {
     if places.is_empty() {
         return Ok(Vec::new());
     }
     let (facts, _unread) = unbounded_channel();
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
-    runtime.block_on(async { Net::open(facts).await?.find_holders(places).await })
+    runtime.block_on(async {
+        let net = Net::open(facts).await?;
+        net.set_balanced(file.balanced_addresses());
+        net.find_other_hosts(places).await
+    })
 }

@@ -51,6 +51,7 @@ use crate::net::fence::Fence;
 use crate::net::routes::{Route, Rule};
 use crate::os::services::service_port;
 use crate::runtime::cluster_key::{Key, key_file};
+use crate::runtime::http::Binding;
 use crate::runtime::metrics::ListenAddress;
 
 /// The most nodes a file may name.
@@ -371,6 +372,22 @@ impl Check {
 }
 
 impl ClusterFile {
+    /// The IPv4 addresses that a load balancer may deliver: with `holder-endpoint`, those without a network of their own.
+    pub(crate) fn balanced_addresses(&self) -> BTreeSet<IpAddr> {
+        if self.holder_endpoint.is_none() {
+            return BTreeSet::new();
+        }
+        let alone = self.addresses.iter().filter(|one| one.public.address.is_ipv4() && one.public.bits == 32);
+        alone.map(|one| one.public.address).collect()
+    }
+
+    /// Where `holder-endpoint` listens. A standby listens on a floating address too, and answers once it has that.
+    pub(crate) fn holder_endpoint_binding(&self) -> Option<Binding> {
+        let endpoint = self.holder_endpoint?;
+        let is_floating = self.addresses.iter().any(|one| one.public.address == endpoint.ip().to_canonical());
+        Some(if is_floating { Binding::optional(endpoint) } else { Binding::required(endpoint) })
+    }
+
     /// All addresses of a node, its identity first.
     pub(crate) fn addresses_of_node(&self, node: IpAddr) -> impl Iterator<Item = IpAddr> {
         [node].into_iter().chain(self.additional_addresses.get(&node).into_iter().flatten().copied())

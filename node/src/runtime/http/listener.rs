@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, ErrorKind};
-use std::marker::PhantomData;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::AsRawFd as _;
 use std::task::{Context, Poll};
@@ -17,8 +16,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::Site;
 use crate::runtime::streams::fd_limit::{Caller, is_crowded};
 
-/// A port that another program has, or an address that this host lacks, is tried again after this time.
-const RETRY_EVERY: Duration = Duration::from_secs(5);
+/// A port that another program has, or an address that this host lacks, is tried again after this time. It is well below
+/// the time after which a host without its `holder-endpoint` gives up its addresses.
+const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// The pause after a failure to accept, which would otherwise repeat at once while there is no free descriptor.
 const ERROR_PAUSE: Duration = Duration::from_millis(20);
 /// A client whose connection finds the kernel's queue full tries again only after a second.
@@ -37,7 +37,7 @@ impl Binding {
         Self { address, is_optional: false }
     }
 
-    pub(super) const fn optional(address: SocketAddr) -> Self {
+    pub(crate) const fn optional(address: SocketAddr) -> Self {
         Self { address, is_optional: true }
     }
 
@@ -77,22 +77,24 @@ struct Unbound {
     logged: Option<ErrorKind>,
 }
 
-pub(super) struct Listener<S> {
+pub(super) struct Listener<'s, S> {
     /// The one that was polled last is at the back, so that a flood of one socket does not starve the others.
     sockets: VecDeque<TcpListener>,
     unbound: Vec<Unbound>,
     retry_at: Instant,
     /// When the connections so far would have been accepted at exactly the limit's rate.
     caught_up: Instant,
-    site: PhantomData<S>,
+    site: &'s S,
 }
 
-impl<S: Site> Listener<S> {
-    /// The first [`accept`](Self::accept) opens the sockets.
-    pub(super) fn new(bindings: &[Binding]) -> Self {
+impl<'s, S: Site> Listener<'s, S> {
+    /// Opens the sockets that can be had. [`accept`](Self::accept) tries the others again.
+    pub(super) fn new(site: &'s S, bindings: &[Binding]) -> Self {
         let unbound = bindings.iter().map(|&binding| Unbound { binding, logged: None }).collect();
         let now = Instant::now();
-        Self { sockets: VecDeque::new(), unbound, retry_at: now, caught_up: now, site: PhantomData }
+        let mut listener = Self { sockets: VecDeque::new(), unbound, retry_at: now, caught_up: now, site };
+        listener.bind_missing();
+        listener
     }
 
     /// Returns the next connection, which is reset if it is dropped before both sides have closed it. After an ordinary
@@ -126,6 +128,7 @@ impl<S: Site> Listener<S> {
 
     /// Opens the sockets that can be had, and logs each new reason why another cannot.
     fn bind_missing(&mut self) {
+        let mut failure = None;
         self.unbound.retain_mut(|Unbound { binding, logged }| {
             let address = binding.address;
             let bound = binding.bind(S::IS_DUAL_STACK);
@@ -143,10 +146,12 @@ impl<S: Site> Listener<S> {
                             S::NAME
                         );
                     }
+                    failure = Some(format!("{address}: {error}"));
                     true
                 }
             }
         });
+        self.site.listen_attempted(failure);
         self.retry_at = Instant::now() + RETRY_EVERY;
     }
 }

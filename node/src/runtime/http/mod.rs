@@ -80,6 +80,9 @@ pub(crate) trait Site: Send + Sync + 'static {
 
     /// The answer to a request for a path; none if there is no such page.
     fn respond(&self, path: &str) -> impl Future<Output = Option<Response>>;
+
+    /// Learns after each attempt why it cannot listen, or that nothing is wrong.
+    fn listen_attempted(&self, _failure: Option<String>) {}
 }
 
 /// A site and its port. The thread starts when it is first needed.
@@ -112,12 +115,17 @@ impl<S: Site> Server<S> {
     /// As [`listen`](Self::listen), at several addresses, which share the limits.
     pub(crate) fn listen_at_all(&self, bindings: &[Binding]) {
         self.bindings.send_if_modified(|known| std::mem::replace(known, bindings.to_vec()) != bindings);
+        if bindings.is_empty() {
+            // There may be no thread to report this.
+            self.site.listen_attempted(None);
+        }
         if !bindings.is_empty() && !self.has_thread.swap(true, Ordering::Relaxed) {
             let (site, wanted) = (Arc::clone(&self.site), self.bindings.subscribe());
             if let Err(error) = thread::Builder::new().name(S::NAME.into()).spawn(move || run(&site, wanted))
             {
                 self.has_thread.store(false, Ordering::Relaxed);
                 tracing::warn!("no {}: cannot start a thread: {error}", S::NAME);
+                self.site.listen_attempted(Some(format!("cannot start a thread: {error}")));
             }
         }
     }
@@ -130,7 +138,10 @@ fn run<S: Site>(site: &Arc<S>, mut wanted: watch::Receiver<Vec<Binding>>) {
     }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return tracing::warn!("no {}: {error}", S::NAME),
+        Err(error) => {
+            site.listen_attempted(Some(error.to_string()));
+            return tracing::warn!("no {}: {error}", S::NAME);
+        }
     };
     LocalSet::new().block_on(&runtime, async {
         loop {
@@ -146,7 +157,7 @@ fn run<S: Site>(site: &Arc<S>, mut wanted: watch::Receiver<Vec<Binding>>) {
 async fn serve<S: Site>(site: &Arc<S>, bindings: &[Binding]) {
     let checks_host =
         S::CHECKS_HOST && bindings.iter().all(|binding| binding.address.ip().to_canonical().is_loopback());
-    let mut listener = Listener::<S>::new(bindings);
+    let mut listener = Listener::new(&**site, bindings);
     let mut connections = Connections::new(S::LIMITS.connections);
     loop {
         let (stream, client) = listener.accept().await;

@@ -63,7 +63,8 @@ fn the_script_and_hetzners_own_client_read_each_others_changes() {
 fn the_script_judges_hetzners_errors_by_their_code() {
     let Some(cloud) = Hetzner::quick("hz-errors") else { return };
     cloud.expect(0, IPV4, "verify", 1, "not assigned");
-    let refusals = "unauthorized forbidden not_found invalid_input resource_limit_exceeded resource_locked protected";
+    let refusals =
+        "unauthorized forbidden not_found invalid_input resource_limit_exceeded resource_locked protected";
     let unknown = [
         ("rate_limit_exceeded", "rate_limit_exceeded"),
         ("server_error", "server_error"),

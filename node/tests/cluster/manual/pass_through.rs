@@ -7,9 +7,10 @@ use std::time::Instant;
 use super::routed_clients::CLIENT;
 use super::{Reader, section};
 use crate::LIMIT;
-use crate::common::bed::{has_words, wait};
+use crate::common::bed::{has_words, shows, wait};
 
 const BALANCER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manual/pass_through_balancer.py");
+const NETWORK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manual/answering_network.py");
 const FRONT_END: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 10));
 
 fn follow_the_guide(name: &str) -> Option<Reader> {
@@ -21,7 +22,7 @@ fn follow_the_guide(name: &str) -> Option<Reader> {
 }
 
 #[test]
-fn only_the_local_route_of_gcps_guest_agent_is_reported() {
+fn local_routes_of_other_programs_are_reported() {
     let Some(reader) = follow_the_guide("gcp-agent") else { return };
     let check = |host| reader.execute(host, "standin check");
     let risks = |expected: &str| {
@@ -30,8 +31,11 @@ fn only_the_local_route_of_gcps_guest_agent_is_reported() {
     // As in the IPVS guide; and the agent's route to an address that is not ours.
     reader.on(0, "ip route append local 198.51.100.10 dev lo table local");
     reader.on(0, "ip route add local 198.51.100.11 dev eth0 proto 66");
+    // One of Standin's own `routes`.
+    reader.on(0, "ip route add local 198.51.100.0/25 dev eth0 proto 83");
     reader.on(1, "ip route append local 198.51.100.10 dev eth0 scope host proto 66");
-    reader.on(2, "ip route add local 198.51.100.0/24 dev eth0 scope host proto 66");
+    // As nm-cloud-setup adds it.
+    reader.on(2, "ip route add local 198.51.100.0/24 dev eth0 proto static metric 100");
     risks(r#"["local_route","local_route"]"#);
 
     for host in 0..3 {
@@ -48,8 +52,47 @@ fn only_the_local_route_of_gcps_guest_agent_is_reported() {
     assert!(has_words(&status, "`ip_forwarding = false`") && !status.contains("HEALTHY"), "{status}");
 
     reader.on(1, "ip route flush table local proto 66");
-    reader.on(2, "ip route flush table local proto 66");
+    reader.on(2, "ip route flush table local proto static");
     risks("[]");
+
+    for protocol in ["boot", "kernel", "dhcp"] {
+        let route = format!("local {FRONT_END} dev eth0 proto {protocol} metric 7");
+        let text = reader.on(0, &format!("ip route add {route}; standin check 2>&1; ip route del {route}"));
+        assert!(has_words(&text, "has added a local route"), "{protocol}: {text}");
+    }
+}
+
+#[test]
+fn a_network_that_answers_arp_is_no_other_holder_but_a_host_is() {
+    let Some(mut reader) = Reader::new("arp-network", 2) else { return };
+    reader.configure_with_key(&format!(
+        "nodes = [\"10.0.0.1\"]\nholder-endpoint = 4382\n[[address]]\naddress = '{FRONT_END}/32'\ninterface = 'eth0'\n"
+    ));
+    // Azure's network is known by its hardware address, and any other by its behaviour.
+    let networks = [("azure", "12:34:56:78:9a:bc", "broadcasts"), ("other", "02:00:00:00:77:77", "all")];
+    let log = |name: &str| reader.execute(1, &format!("cat /run/{name}.log")).out;
+    for (name, mac, frames) in networks {
+        reader.spawn(1, name, &format!("python3 {NETWORK} {mac} {FRONT_END} {frames}"));
+        shows(|| log(name), "listening");
+        let text = reader.on(0, "standin check 2>&1");
+        assert!(!has_words(&text, "already answers"), "{text}");
+        shows(|| log(name), "answered");
+    }
+
+    // On a LAN, the same answers come from a switch that suppresses ARP, on behalf of a real host.
+    let text = reader.on(0, "umask 077; grep -v holder-endpoint /etc/standin/standin.toml >lan.toml; standin check lan.toml 2>&1 || true");
+    assert!(has_words(&text, "another machine (02:00:00:00:77:77) already answers"), "{text}");
+
+    reader.on(1, &format!("ip address add {FRONT_END}/32 dev eth0"));
+    let mac = reader.on(1, "ip -brief link show eth0 | awk '{ print $3 }'");
+    let text = reader.on(0, "standin check 2>&1");
+    assert!(has_words(&text, &format!("another machine ({}) already answers", mac.trim())), "{text}");
+
+    reader.on(0, "systemctl start standin");
+    shows(|| reader.execute(0, "standin status").out, &format!("another device, {}, answers", mac.trim()));
+    reader.on(1, &format!("ip address del {FRONT_END}/32 dev eth0"));
+    let troubles = || reader.execute(0, "standin status --json | jq -c .trouble_kinds").out;
+    wait(LIMIT, || !troubles().contains("other_holder"), troubles);
 }
 
 #[test]

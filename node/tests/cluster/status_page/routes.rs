@@ -1,12 +1,12 @@
 //! What the page's routes say, and what they keep to themselves.
 
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::thread::sleep;
 use std::time::Duration;
 
 use standin_testbed::Testbed;
 
-use super::{OPTIONS, PAGE, get_json, on_client, port_of, request};
+use super::{HOLDER, OPTIONS, PAGE, get_json, on_client, port_of, request};
 use crate::common::bed::{shows, status, wait};
 use crate::frozen::{Entries, List, json, verify};
 use crate::{
@@ -107,6 +107,39 @@ fn a_reload_opens_the_page_on_loopback_and_it_costs_no_copy_without_a_viewer() {
     configure("");
     reload_by_signal(bed, 0);
     wait(LIMIT, || local("/").is_err(), || "the page stays".into());
+}
+
+#[test]
+fn a_host_whose_endpoint_cannot_listen_leaves_the_address_to_one_that_listens_on_it() {
+    let Some(bed) = &hosts("endpoint-down", 2) else { return };
+    let address = bed.addresses()[0];
+    let endpoint = SocketAddr::from((address, HOLDER));
+    let options = format!("{NODES}{LONG_LEASES}holder-endpoint = '{endpoint}'\n");
+    write(bed, &format!("{options}{}prefer = ['web1']\n", section(&address)));
+    let other_program = bed.inside(0, || TcpListener::bind(("0.0.0.0", HOLDER))).unwrap().unwrap();
+    let is_found = || {
+        let answer = on_client(&bed.space("client"), || request(endpoint, &format!("GET /holder/{address}")));
+        answer.is_ok_and(|answer| answer.status == 200)
+    };
+
+    bed.start(0).unwrap();
+    bed.start(1).unwrap();
+    shows(|| status(bed, 1)["trouble_kinds"].to_string(), "endpoint_down");
+    wait(LIMIT, is_found, || standin(bed, 1, "status"));
+
+    // A standby listens although it lacks the address.
+    drop(other_program);
+    wait_until_healthy(bed, &[0, 1]);
+    for node in [0, 1] {
+        let findings = standin(bed, node, &format!("check {FILE}"));
+        assert!(!findings.contains("cannot serve"), "{findings}");
+    }
+    standin(bed, 1, "drain");
+    wait(
+        LIMIT,
+        || bed.addresses_on(0).unwrap().contains(&address) && is_found(),
+        || standin(bed, 1, "status"),
+    );
 }
 
 #[test]

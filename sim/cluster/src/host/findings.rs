@@ -40,3 +40,7 @@ pub(super) fn find_holders(world: &mut World<impl Simulated>, host: HostId, plac
     activity_mut(world, host).unanswered_probes += u32::from(holders.is_empty());
     Done::Holders(Ok(holders))
 }
+
+pub(crate) fn endpoint_failure(is_blocked: bool) -> Fact {
+    Fact::EndpointFailure(is_blocked.then(|| "[::]:4382: Address already in use".to_owned()))
+}

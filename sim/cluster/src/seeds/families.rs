@@ -151,4 +151,7 @@ pub(crate) const FAMILIES: &[Family<Action>] = &[
         let who = host_or(rng, setup, "all");
         said(setup, &format!("firewall {who} message {}", pick(rng, &crate::firewall::MESSAGES).1))
     }),
+    Family::new("endpoint", A_WHILE, |rng, setup| {
+        said(setup, &format!("endpoint-block {}", host_or(rng, setup, "all")))
+    }),
 ];

@@ -127,6 +127,9 @@ impl fmt::Display for Verb {
             Self::Rename(who, is_new) => {
                 write!(f, "interface-rename{} {who}", if *is_new { "" } else { "-back" })
             }
+            Self::Endpoint(who, is_free) => {
+                write!(f, "endpoint-{} {who}", if *is_free { "free" } else { "block" })
+            }
             Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
             Self::Gateway(who, answers) => {
                 write!(f, "gateway-{} {who}", if *answers { "answer" } else { "ignore" })

@@ -156,10 +156,11 @@ pub(super) const CLUSTER: &[Spec] = &[
             require_own_port(value, address, &parsed.file).map(|()| parsed.file.status_page = Some(address))
         }),
     Spec::new("holder-endpoint")
-        .takes("a port on all addresses of the host, or an address and a port: \"10.0.0.1:4382\"")
+        .takes("a port on all addresses of the host, or an address and a port: \"0.0.0.0:4382\" for IPv4 only")
         .unset("no endpoint", "4382")
         .says(&[
             "Where load balancers and DNS failover can ask for /holder/ADDRESS. A node answers 200 only while it serves that address.",
+            "A host where it cannot listen leaves its addresses to the others, so do not name an address that only one host has.",
         ])
         .read(|value, parsed| {
             let address = listen_address::read_or_port(value, Ipv6Addr::UNSPECIFIED.into())?;

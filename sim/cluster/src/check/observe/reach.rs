@@ -1,4 +1,4 @@
-//! What keeps clients from reaching the addresses on a host: its uplink, its links and its routes.
+//! What keeps clients from reaching the addresses on a host: its uplink, its links, its routes and its `holder-endpoint`.
 
 use std::net::IpAddr;
 
@@ -17,6 +17,8 @@ use crate::host;
 const TRIES: Duration = Duration::from_secs(2);
 /// The longest time for which it then withholds the address.
 const WITHHELD_MAX: Duration = Duration::from_secs(601);
+/// For how long a daemon waits for the port of its `holder-endpoint`.
+const ENDPOINT_GRACE: Duration = Duration::from_secs(5);
 
 /// What keeps clients from reaching addresses on one host.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +33,8 @@ pub(crate) struct Reach {
     /// The first address whose routes failed when they were last tried.
     lacks_routes: Since<Option<IpAddr>>,
     withholds: Lingering,
+    /// The start of the daemon whose `holder-endpoint` does not listen.
+    lacks_endpoint: Since<Option<u32>>,
 }
 
 impl Reach {
@@ -44,6 +48,13 @@ impl Reach {
         let unrouted = host::activity(world, host).and_then(|activity| activity.unrouted);
         self.lacks_routes.set(now, unrouted);
         self.withholds.update(now, unrouted.is_some(), WITHHELD_MAX);
+        let is_blocked = host::faults(world, host).blocks_endpoint;
+        self.lacks_endpoint.set(now, is_blocked.then_some(world.host(host).lives));
+    }
+
+    /// Whether its `holder-endpoint` does not listen, and its daemon need not have reported that by `at`.
+    pub(crate) fn awaits_endpoint(&self, at: Moment) -> bool {
+        self.lacks_endpoint.value.is_some() && at < self.lacks_endpoint.since + ENDPOINT_GRACE
     }
 
     pub(crate) fn has_uplink(&self, from: Moment) -> bool {
@@ -56,6 +67,7 @@ impl Reach {
             && self.lacks_own_address.was(false, from)
             && self.may_be_cut_off.was(false, from)
             && self.lacks_link.was(None, from)
+            && self.lacks_endpoint.was(None, from)
             && !self.withholds.applies(from)
     }
 
@@ -64,6 +76,9 @@ impl Reach {
         match () {
             () if self.lacks_uplink.was(true, from) => Some("without an uplink"),
             () if self.lacks_link.was(Some(address), from) => Some("without one of its links"),
+            () if self.lacks_endpoint.value.is_some() && !self.awaits_endpoint(from) => {
+                Some("without its `holder-endpoint`")
+            }
             () if self.lacks_routes.was(Some(address), before(from, TRIES)?) => Some("without its routes"),
             () => None,
         }

@@ -76,7 +76,9 @@ fn fails_unseen(seen: &Observer, world: &World<impl Simulated>, host: HostId, ad
         required(file, address).any(is_it) || !is_for_addresses(file, name) && file.checks.iter().any(is_it)
     };
     let is_behind_dead_port = !reach::reaches_client(world, host) && !faults::lacks_uplink(world, host);
-    is_behind_dead_port || faults::hides_a_failed_service(world, host, is_watched)
+    is_behind_dead_port
+        || seen.hosts.get(host).eligibility.reach.awaits_endpoint(world.now())
+        || faults::hides_a_failed_service(world, host, is_watched)
 }
 
 /// Whether the majority that is left without `victim` needs a link with more delay or loss than the timing tolerates.
