@@ -30,7 +30,7 @@ use self::exceptions::Judgement;
 pub use self::explanations::{EXPLANATIONS, wrong_explanations};
 use self::shrink::{Shrinker, shrink_crash};
 use self::unrepaired::{Crash, Harmed};
-use crate::oracle::Finding;
+use crate::oracle::{Finding, Harm};
 
 /// The bursts, pairs and triples of a `standin.toml` cluster.
 pub const BURSTS: Bursts =
@@ -75,18 +75,29 @@ fn crash_report(burst: &Burst, crash: Crash) -> Report {
     Report { scenario: burst.scenario(None), findings: vec![finding] }
 }
 
-/// Only a lasting outage counts, and `triples` has its own limits.
+/// A split brain is judged as in any burst. Of other harm only a lasting outage counts, for which `triples` has its own limits.
 fn triple_report(burst: &Burst, findings: &[Finding]) -> Report {
-    let Some(original) = findings.iter().find(|finding| finding.is_lasting()) else {
-        return Report { scenario: burst.scenario(None), findings: Vec::new() };
-    };
-    let (smaller, finding) = Shrinker::default().shrink(burst, original);
-    let exception = triples::explain(&smaller, &finding);
-    let verdict = Verdict::Broken(finding.harm.violation(finding.what.clone()));
-    Report {
-        scenario: burst.scenario(exception.is_none().then_some(finding.harm)),
-        findings: vec![Shrunk { exception, ..shrunk(&smaller, verdict, Some(&finding)) }],
+    let mut shrinker = Shrinker::default();
+    let mut first_failure = None;
+    let mut all = Vec::new();
+    for original in findings.iter().filter(|finding| finding.is_lasting() || finding.harm == Harm::Split) {
+        let (mut smaller, mut finding) = shrinker.shrink(burst, original);
+        let exception = if finding.is_lasting() {
+            triples::explain(&smaller, &finding)
+        } else {
+            let judgement = exceptions::judge(original, smaller, finding);
+            smaller = judgement.burst;
+            finding = judgement.finding;
+            judgement.known.map(|(exception, _)| exception)
+        };
+
+        if exception.is_none() {
+            first_failure.get_or_insert(finding.harm);
+        }
+        let verdict = Verdict::Broken(finding.harm.violation(finding.what.clone()));
+        all.push(Shrunk { exception, ..shrunk(&smaller, verdict, Some(&finding)) });
     }
+    Report { scenario: burst.scenario(first_failure), findings: all }
 }
 
 fn report(burst: &Burst, harms: &[Harmed]) -> Report {

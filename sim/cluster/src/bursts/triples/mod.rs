@@ -1,4 +1,4 @@
-//! Every set of three lasting faults, on each kind of cluster. Nothing is repaired, and only a lasting outage counts.
+//! Every set of three lasting faults, on each kind of cluster. Nothing is repaired, and only a lasting outage or a split brain counts.
 //!
 //! Any [`count`] consecutive numbers have each set once. The number also draws the order of the faults, the time between them,
 //! and the file.
