@@ -1,6 +1,6 @@
 //! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
 //!
-//! There is no such outage while any node could serve, if only an impaired one. One that says that it is useless could not.
+//! There is no such outage while any node offers the address. Even one that ranks itself as useless may have been repaired.
 //!
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
@@ -95,7 +95,7 @@ impl Outages {
         last_holder: impl Fn(IpAddr) -> Option<&'a Peer>,
     ) {
         for address in config.addresses.iter().map(|one| one.address) {
-            let able = nodes.iter().filter(|node| node.rank(address) >= Rank::Impaired).take(2).count();
+            let able = nodes.iter().filter(|node| node.rank(address) != Rank::None).take(2).count();
             let is_held = nodes.iter().any(|node| node.lists.holds.contains(&address));
             if able > 1 {
                 self.alone_since.remove(&address);
@@ -112,9 +112,8 @@ impl Outages {
                 self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
-                let has_taker = able > 0 || nodes.iter().any(|node| node.rank(address) == Rank::Useless);
                 *until =
-                    if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
+                    if able > 0 { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
         }
     }
