@@ -258,7 +258,8 @@ impl Holdings {
         let known = &**self.lists();
         let changed = (&known.offers, &known.refused, &known.failed, &known.wants, &known.checks)
             != (&could.offers, &could.refused, &could.failed, &could.wants, &could.checks)
-            || known.useless != could.useless;
+            || known.useless != could.useless
+            || known.cut_off != could.cut_off;
         if changed {
             let Lists { holds, coming, leaving, .. } = known.clone();
             self.published = Digested::new(Lists { holds, coming, leaving, ..could.clone() });

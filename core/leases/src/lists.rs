@@ -56,6 +56,9 @@ pub struct Lists {
     /// The addresses for which it knows that it would serve nobody.
     #[cfg_attr(feature = "serde", serde(default))]
     pub useless: Addresses,
+    /// Those on a link where its port seems to be dead.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub cut_off: Addresses,
 }
 
 impl Lists {
@@ -70,8 +73,9 @@ impl Lists {
     /// Whether both lead to the same placement. The progress of acquiring and releasing does not matter, except that a manual
     /// move counts only once its target has finished releasing the address.
     pub(super) fn same_placement_inputs(&self, other: &Self) -> bool {
-        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks, useless } = self;
-        (holds, offers, refused, failed, wants, checks, useless)
+        let Self { holds, coming: _, leaving, offers, refused, failed, wants, checks, useless, cut_off } =
+            self;
+        (holds, offers, refused, failed, wants, checks, useless, cut_off)
             == (
                 &other.holds,
                 &other.offers,
@@ -80,6 +84,7 @@ impl Lists {
                 &other.wants,
                 &other.checks,
                 &other.useless,
+                &other.cut_off,
             )
             && wants.iter().all(|address| leaving.contains(address) == other.leaving.contains(address))
     }
@@ -102,20 +107,28 @@ impl Lists {
     }
 
     pub(super) fn encode(&self, out: &mut Writer<'_>) {
-        let Self { holds, coming, leaving, offers, refused: _, failed, wants, checks, useless } = self;
+        let Self { holds, coming, leaving, offers, refused: _, failed, wants, checks, useless, cut_off } =
+            self;
         put_addresses(out, holds);
         put_subset(out, holds, coming);
         let impaired = self.impaired();
         [leaving, offers, &impaired, failed, wants].into_iter().for_each(|list| put_addresses(out, list));
-        if !checks.is_empty() || !useless.is_empty() {
+
+        // Release 0.8.0 stops reading before the last subset, and takes a host that is cut off for useless.
+        let mut below_impaired = useless.clone();
+        below_impaired.merge(cut_off);
+        if !checks.is_empty() || !below_impaired.is_empty() {
             out.count_le(checks.len());
             for (name, up) in checks {
                 out.u64_le(*name);
                 out.u8((*up).into());
             }
         }
-        if !useless.is_empty() {
-            put_subset(out, &impaired, useless);
+        if !below_impaired.is_empty() {
+            put_subset(out, &impaired, &below_impaired);
+        }
+        if !cut_off.is_empty() {
+            put_subset(out, &below_impaired, cut_off);
         }
     }
 
@@ -129,9 +142,11 @@ impl Lists {
         let count = if from.is_empty() { 0 } else { from.u32_le()? };
         let checks = (0..count).map(|_| Ok((from.u64_le()?, from.u8()? != 0)));
         let checks = checks.collect::<Result<_, DecodeError>>()?;
-        let useless = if from.is_empty() { Addresses::new() } else { take_subset(&mut from, &refused)? };
+        let mut useless = if from.is_empty() { Addresses::new() } else { take_subset(&mut from, &refused)? };
         refused.retain(|address| !useless.contains(address));
-        let lists = Self { holds, coming, leaving, offers, refused, failed, wants, checks, useless };
+        let cut_off = if from.is_empty() { Addresses::new() } else { take_subset(&mut from, &useless)? };
+        useless.retain(|address| !cut_off.contains(address));
+        let lists = Self { holds, coming, leaving, offers, refused, failed, wants, checks, useless, cut_off };
         Ok((digest(bytes), Arc::new(lists)))
     }
 }
@@ -316,6 +331,15 @@ mod tests {
         for one in [plain, lists] {
             assert_eq!(Lists::decode(&one.to_bytes()), Ok((one.digest(), Arc::new(one))));
         }
+    }
+
+    #[test]
+    fn a_host_that_is_cut_off_is_useless_to_earlier_releases() {
+        let addresses: Addresses = [IpAddr::from([192, 0, 2, 1])].into_iter().collect();
+        let useless = Lists { useless: addresses.clone(), ..Lists::default() };
+        let cut_off = Lists { cut_off: addresses, ..Lists::default() };
+        assert!(cut_off.to_bytes().starts_with(&useless.to_bytes()));
+        assert_eq!(Lists::decode(&cut_off.to_bytes()), Ok((cut_off.digest(), Arc::new(cut_off))));
     }
 
     proptest! {

@@ -78,6 +78,7 @@ impl Report {
             wants: Addresses::new(),
             checks: CheckResults::new(),
             useless: Addresses::new(),
+            cut_off: Addresses::new(),
         };
         self.lists.as_deref().unwrap_or(&NONE)
     }

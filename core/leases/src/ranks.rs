@@ -1,6 +1,6 @@
 //! How well a host could serve each address.
 //!
-//! Heartbeats carry the ranks as four lists: `offers`, `failed`, `refused` and `useless`. Apart from the codecs,
+//! Heartbeats carry the ranks as five lists: `offers`, `failed`, `refused`, `cut_off` and `useless`. Apart from the codecs,
 //! only this file writes them.
 
 use alloc::vec::Vec;
@@ -17,10 +17,12 @@ pub enum Rank {
     #[default]
     #[cfg_attr(feature = "serde", serde(alias = "No"))]
     None,
-    /// It knows that it would serve nobody: it has no uplink or a dead port, or the next attempt to add the address or to start
-    /// its service is not due.
+    /// It knows that it would serve nobody: it has no uplink, or the next attempt to add the address or to start its service
+    /// is not due.
     Useless,
-    /// It may be cut off from the clients, or has lately failed to serve the address.
+    /// Its port seems to be dead. It may serve all clients nonetheless, if only the gateway and its peers do not answer.
+    CutOff,
+    /// It may be cut off from some clients, or has lately failed to serve the address.
     Impaired,
     /// A `serve-last` check is down, or a failed service may be tried again.
     #[cfg_attr(feature = "serde", serde(alias = "ServesLast"))]
@@ -32,22 +34,22 @@ pub enum Rank {
 
 impl Rank {
     /// Those that have a list, the highest first.
-    const LISTED: [Self; 4] = [Self::Full, Self::LastResort, Self::Impaired, Self::Useless];
+    const LISTED: [Self; 5] = [Self::Full, Self::LastResort, Self::Impaired, Self::CutOff, Self::Useless];
 
-    /// Whether the host offers the address, but is impaired or useless.
+    /// Whether the host offers the address, but is impaired or worse.
     #[must_use]
     pub const fn is_impaired(self) -> bool {
-        matches!(self, Self::Impaired | Self::Useless)
+        matches!(self, Self::Impaired | Self::CutOff | Self::Useless)
     }
 }
 
 impl Lists {
     /// Lists with these ranks, and nothing else.
     pub fn from_ranks(ranks: impl Iterator<Item = (IpAddr, Rank)>) -> Self {
-        let mut by_rank = [const { Vec::new() }; 5];
+        let mut by_rank = [const { Vec::new() }; 6];
         ranks.for_each(|(address, rank)| by_rank[rank as usize].push(address));
-        let [_, useless, refused, failed, offers] = by_rank.map(Addresses::from_iter);
-        Self { offers, refused, useless, failed, ..Self::default() }
+        let [_, useless, cut_off, refused, failed, offers] = by_rank.map(Addresses::from_iter);
+        Self { offers, refused, useless, cut_off, failed, ..Self::default() }
     }
 
     /// The node's rank for an address.
@@ -64,15 +66,17 @@ impl Lists {
             Rank::Full => &self.offers,
             Rank::LastResort => &self.failed,
             Rank::Impaired => &self.refused,
+            Rank::CutOff => &self.cut_off,
             Rank::Useless => &self.useless,
             Rank::None => &UNLISTED,
         }
     }
 
-    /// The addresses for which the node is impaired or useless.
+    /// The addresses for which the node is impaired or worse.
     #[must_use]
     pub fn impaired(&self) -> Addresses {
         let mut all = self.refused.clone();
+        all.merge(&self.cut_off);
         all.merge(&self.useless);
         all
     }
@@ -93,6 +97,7 @@ impl Lists {
             &mut self.offers,
             &mut self.failed,
             &mut self.refused,
+            &mut self.cut_off,
             &mut self.useless,
         ]) {
             if rank == to {
@@ -110,7 +115,7 @@ mod tests {
 
     #[test]
     fn lowering_raises_no_rank_and_spares_other_addresses() {
-        let all = [Rank::None, Rank::Useless, Rank::Impaired, Rank::LastResort, Rank::Full];
+        let all = [Rank::None, Rank::Useless, Rank::CutOff, Rank::Impaired, Rank::LastResort, Rank::Full];
         let [chosen, other] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
         for before in all {
             for to in all {

@@ -3,15 +3,19 @@
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
 use super::Addresses;
 use super::services::Standing;
-use crate::api::service_types::ServiceState;
 use crate::health::criteria::Criteria;
 use crate::transport::peers::{Peer, Peers};
+
+/// A refused address is not tried early just because the better hosts are away for a moment.
+const TURN_AFTER_BETTER_HOST: Duration = Duration::from_secs(1);
+/// Each turn restarts an impaired holder's service, so that may first run for so many times as long as its start has taken.
+const TURN_AFTER_STARTS: u64 = 10;
 
 impl Addresses {
     /// Lowers this node's rank for the addresses whose service has failed here. A pause keeps those that it holds.
@@ -65,8 +69,7 @@ impl Addresses {
         }
         let mut is_needed = false;
         for (_, peer) in peers.iter().filter(|(_, peer)| peer.leased) {
-            let retries = peer.details.as_ref().map_or(&[][..], |(details, _)| &details.retries);
-            if self.services.retries_of(first, retries).next().is_some() {
+            if self.services.turn_of(peer, first).due.is_some() {
                 continue;
             }
             if peer.lists.rank(first) == Rank::Full {
@@ -87,18 +90,32 @@ impl Addresses {
             return false;
         }
         let Some(&first) = group.first() else { return false };
-        let details = peer.details.as_ref().map(|(details, _)| details);
-        let retries = || details.into_iter().flat_map(|it| self.services.retries_of(first, &it.retries));
+        let turn = self.services.turn_of(peer, first);
         let is_holder = group.iter().any(|one| peer.lists.holds.contains(one));
         if group.iter().any(|one| peer.lists.rank(*one) == Rank::LastResort) {
-            let due = retries().map(|one| one.due).max().and_then(|due| peer.local_time(due));
+            let due = turn.due.and_then(|due| peer.local_time(due));
             return is_holder || due.is_some_and(|due| due < since);
         }
         // Standing back only at the holder's timeout would be too late: the leader learns of that at the same time.
-        let mut services = details.into_iter().flat_map(|it| self.services.of_address(first, &it.services));
-        let is_starting =
-            services.any(|one| one.state == ServiceState::Starting) || retries().any(|one| one.keeps_turn);
-        is_holder && has_just_failed && is_starting
+        is_holder && has_just_failed && turn.is_kept
+    }
+
+    /// Shortens the back-off of the addresses that the kernel has refused, if no peer is better than impaired.
+    pub(crate) fn poll_turns(&mut self, now: Instant, peers: &Peers) {
+        let delay_for = |peer: &Peer, address: IpAddr, since_failure: Duration| {
+            if peer.lists.rank(address) > Rank::Impaired {
+                TURN_AFTER_BETTER_HOST
+            } else if peer.lists.holds.contains(&address) && self.services.turn_of(peer, address).is_kept {
+                // The holder got the address back at that failure, so its start has taken this long.
+                since_failure.times(TURN_AFTER_STARTS)
+            } else {
+                Duration::ZERO
+            }
+        };
+        self.local.give_turns(now, |address, since_failure| {
+            let leased = peers.iter().filter(|(_, peer)| peer.leased);
+            leased.map(|(_, peer)| delay_for(peer, address, since_failure)).max().unwrap_or_default()
+        });
     }
 
     /// To be called once, after the first configuration.

@@ -81,7 +81,7 @@ pub(super) enum Fitness {
 impl Fitness {
     pub(super) const fn of(rank: Rank, is_outweighed: bool) -> Self {
         match rank {
-            Rank::None | Rank::Useless => Self::Useless,
+            Rank::None | Rank::Useless | Rank::CutOff => Self::Useless,
             Rank::Impaired => Self::Impaired,
             Rank::LastResort => Self::LastResort,
             Rank::Full if is_outweighed => Self::Outweighed,

@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use standin_base::machine::JobId;
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 
 use crate::api::config::{Alarm, CheckConfig};
 use crate::api::host::{CommandEnd, Job};
@@ -15,6 +15,11 @@ use crate::api::service_types::{Remark, RemarkKind};
 use crate::api::status::CheckStatus;
 use crate::context::{Context, Purpose};
 use crate::transport::wire::FailedCheck;
+
+/// The leader must know of an overdue run so long before another host's run can time out.
+const WARNING_AHEAD: Duration = Duration::from_millis(300);
+/// No run is overdue before this.
+const OVERDUE_MIN: Duration = Duration::from_millis(200);
 
 /// What the checks that no address names say of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +54,9 @@ struct Times {
     started: Instant,
     /// When the service was last known to work.
     passed: Instant,
+    /// How long the slowest of the recent runs took that have passed.
+    #[cfg_attr(feature = "serde", serde(default))]
+    usual: Duration,
     failure: Option<FailedCheck>,
 }
 
@@ -153,11 +161,20 @@ impl Checks {
         self.due = None;
     }
 
-    /// Starts the checks that are due.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
-        if self.due.is_some_and(|due| cx.now >= due) {
-            self.schedule(cx);
+    /// Starts the checks that are due. Returns whether a run has become [overdue](Check::overdue_at).
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.due.is_none_or(|due| cx.now < due) {
+            return false;
         }
+
+        let mut is_any_overdue = false;
+        for check in self.all.iter_mut().filter(|check| cx.now >= check.overdue_at()) {
+            check.status.failures = 1;
+            check.status.failure = "its run takes unusually long".into();
+            is_any_overdue = true;
+        }
+        self.schedule(cx);
+        is_any_overdue
     }
 
     pub(crate) const fn next_deadline(&self) -> Option<Instant> {
@@ -172,9 +189,9 @@ impl Checks {
                 (times.started, *next_start) = (cx.now, cx.now + config.every);
             }
         }
-        let idle =
-            self.all.iter().filter(|check| check.running.is_none() && check.next_start != Instant::NEVER);
-        self.due = idle.map(|check| check.next_start).min();
+        let next_step =
+            |check: &Check| if check.running.is_some() { check.overdue_at() } else { check.next_start };
+        self.due = self.all.iter().map(next_step).filter(|due| *due != Instant::NEVER).min();
         self.started |= self.all.iter().all(|check| check.status.up.is_some());
     }
 
@@ -202,6 +219,10 @@ impl Checks {
         let before = check.status.clone();
         check.running = None;
         count(&mut check.status, &check.config, failure_of(&check.config, end, output));
+        if check.status.failures == 0 {
+            let earlier = Duration(check.times.usual.0 / 16 * 15);
+            check.times.usual = earlier.max(cx.now.since(check.times.started));
+        }
         check.record(cx, before.up);
         let could_not_run = core::mem::replace(&mut check.cannot_run, end.inability(output));
         let changed = check.status != before || check.cannot_run != could_not_run;
@@ -251,6 +272,24 @@ impl Checks {
 }
 
 impl Check {
+    /// When the present run is reported as failing, although the check stays up until the run ends.
+    ///
+    /// With `down-after = 1`, a check that hangs on all hosts would otherwise go down on the holder while the standby's run, which
+    /// began up to `every` later, still hangs. The leader could not see that they share the failure.
+    fn overdue_at(&self) -> Instant {
+        let CheckConfig { every, timeout, down_after, invert, role, .. } = self.config;
+        let is_passing = self.status.up == Some(true) && self.status.failures == 0;
+        if self.running.is_none() || !is_passing || down_after > 1 || invert || role {
+            return Instant::NEVER;
+        }
+
+        let in_time = Duration(timeout.0.saturating_sub((every + WARNING_AHEAD).0));
+        if in_time < OVERDUE_MIN {
+            return Instant::NEVER;
+        }
+        self.times.started + in_time.max(self.times.usual.times(2))
+    }
+
     /// Notes the times of a run that has just been counted, and logs a change of state.
     fn record(&mut self, cx: &mut Context<'_>, was_up: Option<bool>) {
         let times = &mut self.times;

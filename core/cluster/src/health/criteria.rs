@@ -238,11 +238,23 @@ impl Group {
         self.weights.iter().map(counted).sum()
     }
 
+    /// The addresses that a node must offer to get the group.
+    ///
+    /// One that no node offers is no reason to ignore the scores. Nor is one whose only hosts would serve nothing of the group.
+    fn addresses_to_place(&self, reports: &[(Member, Report)]) -> Vec<&IpAddr> {
+        let is_of_use = |report: &Report| self.addresses.iter().any(|one| offer(report, one) > Rank::Useless);
+        let mut hosts: Vec<&Report> = reports.iter().map(|(_, report)| report).collect();
+        if hosts.iter().copied().any(is_of_use) {
+            hosts.retain(|report| is_of_use(report));
+        }
+
+        let is_offered = |one: &&IpAddr| hosts.iter().any(|report| offer(report, one) != Rank::None);
+        self.addresses.iter().filter(is_offered).collect()
+    }
+
     /// The nodes that may get the group, as indices into `reports`; none if scores do not decide.
     fn winners(&self, reports: &[(Member, Report)], ranking: &Ranking<'_>) -> Option<Vec<usize>> {
-        // An address that no node offers is no reason to ignore the scores of its group.
-        let is_offered = |one: &&IpAddr| reports.iter().any(|(_, report)| offer(report, one) != Rank::None);
-        let addresses: Vec<&IpAddr> = self.addresses.iter().filter(is_offered).collect();
+        let addresses = self.addresses_to_place(reports);
         let weakest = |(_, report): &(Member, Report)| addresses.iter().map(|one| offer(report, one)).min();
         let best = reports.iter().filter_map(weakest).max().filter(|best| *best != Rank::None)?;
         let mut able: Vec<usize> =

@@ -74,8 +74,8 @@ impl HealthChecks {
 
     /// Starts the checks that are due.
     #[inline]
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
-        self.checks.poll(cx);
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Changed {
+        Changed::STATE.when(self.checks.poll(cx))
     }
 
     /// Kills the checks that are running, and starts no more.
@@ -116,7 +116,7 @@ mod tests {
         let (mut settings, mut health) = (Settings::new(&startup()), HealthChecks::default());
         settings.config.checks.push(CheckConfig::new("web".into(), Probe::Command("true".into())));
         health.configure(&mut harness.at(0), is_exiting, &settings, &FirstRuns::new());
-        health.poll(&mut harness.at(0));
+        assert_eq!(health.poll(&mut harness.at(0)), Changed::NOTHING);
         health
     }
 

@@ -100,6 +100,9 @@ impl Node {
         if to.is_empty() && (from != to || update.returned) {
             self.moves.node_eligible(cx.now, member);
         }
+        if state.turn != update.state_before.turn {
+            self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
+        }
         if state.cluster_started {
             self.assignment.set_cluster_started();
         }

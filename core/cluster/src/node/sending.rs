@@ -141,6 +141,9 @@ impl Node {
             let promoting = self.hooks.promoting(&self.settings.config.hooks);
             HookProgress::new(room, self.hooks.demoting(), promoting).put_fields(&mut bytes);
             self.beacons.put_relayed(now, start, &mut bytes);
+            if let Some(turn) = self.own.state().turn {
+                turn.put_field(datagram::FIELDS_MAX.saturating_sub(bytes.len() - start), &mut bytes);
+            }
             datagram::finish_from(&mut bytes, start);
         } else if matches!(message, Message::ServedElsewhere { by_sender: true }) {
             datagram::finish(&mut bytes, &self.quorum.served_field(&self.settings.config));

@@ -56,7 +56,7 @@ impl Node {
     /// Comes first, so that the later steps see which checks, drains and peers have timed out.
     #[inline]
     fn poll_timers(&mut self, cx: &mut Context<'_>) {
-        self.health.poll(cx);
+        self.changes.record(self.health.poll(cx));
         self.addresses.poll_retries(cx.now);
         if self.addresses.routes().next_deadline().is_some() {
             self.changes.record(self.addresses.poll_withheld_routes(cx.now, &self.peers));
@@ -185,6 +185,7 @@ impl Node {
         self.avoid_unreadable_partner(cx);
         self.addresses.poll_problems(cx);
         self.changes.record(self.host.endpoint.poll(cx.now, self.addresses.local()));
+        self.addresses.poll_turns(cx.now, &self.peers);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));

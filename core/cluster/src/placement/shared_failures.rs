@@ -6,7 +6,8 @@
 //!
 //! 1. while its last run has failed;
 //! 2. with `serve-last` or a weight, also until the holder has had time for one more run, and to come up if that passes.
-//!    A required check does not wait for that, because nobody would serve meanwhile.
+//!    A required check waits for that only if its runs have timed out, because nobody serves meanwhile. A run that began just
+//!    before the recovery still hangs until its timeout, so the hosts then recover that far apart.
 //!
 //! Every node follows the runs, because any may lead next.
 
@@ -63,6 +64,9 @@ pub(super) struct Wait {
     pub(super) holder: Member,
     /// The other host's last run has failed.
     is_failing: bool,
+    /// The holder's runs have timed out.
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_hung: bool,
     /// Unless further runs change that.
     pub(super) until: Instant,
 }
@@ -81,6 +85,9 @@ struct Streak {
     down_until: Instant,
     /// How far apart its failed runs were when the check last went down. Runs that time out are slow.
     pace: Duration,
+    /// They have timed out then.
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_hung: bool,
 }
 
 /// What a host's heartbeats say of a check. They may overtake its details, and they also pass while TCP does not.
@@ -185,7 +192,7 @@ impl SharedFailures {
 
 impl Wait {
     const fn lowers_rank(&self, check: &CheckConfig) -> bool {
-        self.is_failing || check.serve_last
+        self.is_failing || self.has_hung || check.serve_last
     }
 
     /// Whether it can keep an address from the other host.
@@ -230,7 +237,8 @@ impl Followed {
             for &(&holder, theirs) in holders.iter().filter(|(holder, _)| **holder != other) {
                 let until = streak.counts_as_down_until(theirs, check).map(|it| it.min(theirs.down_until));
                 if let Some(until) = until.filter(|until| now < *until) {
-                    waits.push(Wait { other, holder, is_failing: streak.ended.is_none(), until });
+                    let is_failing = streak.ended.is_none();
+                    waits.push(Wait { other, holder, is_failing, has_hung: theirs.has_hung, until });
                 }
             }
         }
@@ -263,8 +271,10 @@ impl Streak {
             self.ended.get_or_insert(now);
         }
         if let Some(failed) = details.failed_checks.iter().find(|it| it.name == check.name) {
-            self.pace =
-                Duration(failed.down.saturating_sub(failed.passed) / u64::from(check.down_after.max(1)));
+            let unnoticed = Duration(failed.down.saturating_sub(failed.passed));
+            let runs = u64::from(check.down_after.max(1));
+            self.pace = Duration(unnoticed.0 / runs);
+            self.has_hung = unnoticed >= check.every.times(runs) + check.timeout;
         }
         Self { is_failing, heard, ..self }
     }

@@ -5,6 +5,8 @@ mod codec;
 use alloc::string::String;
 use core::net::IpAddr;
 
+use standin_leases::ranks::Rank;
+
 use super::family::Family;
 use crate::api::status::InterfaceStatus;
 
@@ -65,6 +67,15 @@ impl Verdict {
 }
 
 impl LinkProblem {
+    /// The host knows of a lost uplink, but only infers a dead port from silence.
+    pub(crate) const fn best_rank(&self) -> Rank {
+        match self {
+            Self::Other(_) => Rank::Useless,
+            Self::Known(Verdict::CutOff) => Rank::CutOff,
+            Self::Known(_) => Rank::Impaired,
+        }
+    }
+
     pub(crate) fn affects(&self, address: IpAddr) -> bool {
         match self {
             Self::Known(verdict) => verdict.affects(address),

@@ -19,7 +19,7 @@ use crate::transport::wire::Details;
 const NO_LINK: &str = "has no link";
 
 impl Addresses {
-    /// Makes this node impaired for the addresses that clients could not reach here, and useless if none could.
+    /// Makes this node impaired for the addresses that clients could not reach here, and lower still if none could.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
         // Otherwise two nodes that are cut off from different links would split a group.
         let groups = self.local().cut_off_groups();
@@ -33,9 +33,11 @@ impl Addresses {
             return;
         }
         lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
-        let dead = self.local().on_dead_links();
-        if !dead.is_empty() {
-            lists.lower(Rank::Useless, |lists, one| dead.contains(&one) && lists.rank(one).is_impaired());
+        for rank in [Rank::CutOff, Rank::Useless] {
+            let limited = self.local().limited_to(rank);
+            if !limited.is_empty() {
+                lists.lower(rank, |lists, one| limited.contains(&one) && lists.rank(one).is_impaired());
+            }
         }
     }
 }

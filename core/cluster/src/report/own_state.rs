@@ -26,6 +26,7 @@ impl Overview<'_> {
             drain_persists: self.maintenance.drain_persists(),
             drained_since: self.maintenance.drained_since(),
             has_failed_run: self.health.checks().statuses().any(|check| check.failures > 0),
+            turn: self.addresses.services().turn(),
         }
     }
 

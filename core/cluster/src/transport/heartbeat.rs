@@ -6,6 +6,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::membership::Advertisement;
 
 use super::datagram;
+use super::turn::Turn;
 use crate::api::node_flags::NodeFlags;
 
 /// The tag of [`NodeState::drained_since`].
@@ -36,6 +37,9 @@ pub(crate) struct NodeState {
     /// The last run of one of its checks has failed. Travels in the trailer.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) has_failed_run: bool,
+    /// That of all its services, if it has any. Travels in a tagged field.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) turn: Option<Turn>,
 }
 
 impl NodeState {
@@ -60,13 +64,14 @@ impl NodeState {
             drain_persists: bit(3),
             drained_since: None,
             has_failed_run: bit(6),
+            turn: None,
         }
     }
 
     /// Adds what a heartbeat's tagged fields have of the state.
     pub(crate) fn with_tagged(self, tagged: &[u8]) -> Self {
         let since = datagram::field(tagged, DRAINED_SINCE).and_then(<[u8]>::first_chunk);
-        Self { drained_since: since.copied().map(i64::from_le_bytes), ..self }
+        Self { drained_since: since.copied().map(i64::from_le_bytes), turn: Turn::in_fields(tagged), ..self }
     }
 
     /// Appends the tagged field of a node whose drain is stored.
@@ -152,15 +157,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 7], file in 0_u32..1 << 30, clock: u64, drained_since: Option<i64>) {
+        fn a_state_survives_the_heartbeat(flags: u32, bits: [bool; 7], file in 0_u32..1 << 30, clock: u64, drained_since: Option<i64>, turn: Option<(Option<u64>, bool)>) {
+            let turn = turn.map(|(due, is_kept)| Turn { due, is_kept });
             let [cluster_started, witness, starting, stopping, storage_failed, drain_persists, has_failed_run] = bits;
             let flags = NodeFlags::from_bits_truncate(flags);
-            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, drained_since, has_failed_run };
+            let state = NodeState { flags, cluster_started, witness, file, starting, stopping, storage_failed, drain_persists, drained_since, has_failed_run, turn };
             let says = Advertisement { founded: !clock, ..Advertisement::default() };
             let trailer = Trailer::of(&state.trailer(Instant(clock), says));
             prop_assert_eq!(trailer.map(|trailer| (trailer.clock, trailer.founded)), Some((clock, !clock)));
             let mut tagged = Vec::new();
             state.put_field(&mut tagged);
+            if let Some(turn) = turn {
+                turn.put_field(datagram::FIELDS_MAX, &mut tagged);
+            }
             prop_assert_eq!(NodeState::decode(state.word(), trailer).with_tagged(&tagged), state);
         }
     }

@@ -19,6 +19,7 @@ pub(crate) mod replies;
 mod round_trip;
 pub(crate) mod stalled_streams;
 pub(crate) mod streams;
+pub(crate) mod turn;
 pub(crate) mod wire;
 
 use alloc::collections::BTreeMap;

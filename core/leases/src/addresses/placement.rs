@@ -181,7 +181,7 @@ fn all_offers(reports: &[(Member, Report)]) -> Addresses {
 fn with_best_ranks(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, usize) {
     let mut reports = reports.to_vec();
     let mut offered = all_offers(&reports);
-    for rank in [Rank::LastResort, Rank::Impaired, Rank::Useless] {
+    for rank in [Rank::LastResort, Rank::Impaired, Rank::CutOff, Rank::Useless] {
         let leased = reports.iter().filter(|(_, report)| report.leased);
         let candidates = leased.flat_map(|(_, report)| report.lists().with_rank(rank));
         let more: Addresses = candidates.filter(|address| !offered.contains(*address)).copied().collect();

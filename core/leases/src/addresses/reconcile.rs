@@ -19,6 +19,8 @@ const WITHHELD: Duration = Duration::from_secs(10);
 /// When it is retried if no other node can serve it, the first time.
 const RETRY: Duration = Duration::from_secs(1);
 const DOUBLINGS_MAX: u32 = 4;
+/// For how long it is withheld at most while no other node serves it well.
+const TURN_AFTER: Duration = RETRY.times(1 << DOUBLINGS_MAX);
 /// A first failure is retried after this, and does not count: an interface may just have come or gone.
 const QUICK_RETRY: Duration = Duration::from_millis(10);
 
@@ -40,6 +42,12 @@ struct Refusal {
     /// not end that, or hosts that all refuse it would trade it every second.
     #[cfg_attr(feature = "serde", serde(default))]
     useless_until: Option<Instant>,
+    /// When the back-off is [cut short](Reconciler::give_turns).
+    #[cfg_attr(feature = "serde", serde(default))]
+    turn: Instant,
+    /// When the last failure that counts has happened.
+    #[cfg_attr(feature = "serde", serde(default))]
+    failed: Instant,
 }
 
 impl Refusal {
@@ -230,6 +238,8 @@ impl Reconciler {
                 count: 0,
                 counts_from: now,
                 useless_until: None,
+                failed: now,
+                turn: now + TURN_AFTER,
             },
             earlier => {
                 let count = earlier.map_or(0, |refusal| refusal.count);
@@ -237,7 +247,16 @@ impl Reconciler {
                 self.revision += 1;
                 let (until, retry) = (now + WITHHELD.times(factor), now + RETRY.times(factor));
                 let (count, useless_until) = (count.saturating_add(1), (!by_script).then_some(retry));
-                Refusal { by_script, until, retry, count, counts_from: now, useless_until }
+                Refusal {
+                    by_script,
+                    until,
+                    retry,
+                    count,
+                    counts_from: now,
+                    failed: now,
+                    useless_until,
+                    turn: now + TURN_AFTER,
+                }
             }
         };
         self.refusal_due = self.refusal_due.into_iter().chain([refusal.due()]).min();
@@ -250,6 +269,24 @@ impl Reconciler {
             refusal.counts_from = refusal.retry;
             refusal.retry = refusal.retry.min(now + RETRY);
             self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry));
+        }
+    }
+
+    /// Ends the back-off of each address that the kernel has refused, 16 s after the last failure. It lasts for at least the `delay`
+    /// that the other nodes call for, though, which is given the address and the time since that failure.
+    ///
+    /// Only an attempt shows a repair, and it interrupts the holder. A healthy one is worth minutes of patience, but an impaired
+    /// one would otherwise keep some clients waiting for as long. Ten calls a second suffice.
+    pub fn give_turns(&mut self, now: Instant, delay: impl Fn(IpAddr, Duration) -> Duration) {
+        for (address, refusal) in &mut self.refusals {
+            if refusal.by_script || refusal.until == Instant::NEVER {
+                continue;
+            }
+            refusal.turn = refusal.turn.max(now + delay(*address, now.since(refusal.failed)));
+            if now >= refusal.turn {
+                refusal.until = Instant::NEVER;
+                self.revision += 1;
+            }
         }
     }
 

@@ -29,7 +29,8 @@ fn report() -> impl Strategy<Value = Report> {
     let lists = (addresses(), addresses(), addresses()).prop_map(|(holds, leaving, offers)| Lists {
         coming: holds.clone(),
         refused: offers.iter().copied().filter(|one| !leaving.contains(one)).collect(),
-        useless: offers.iter().copied().filter(|one| leaving.contains(one)).collect(),
+        useless: offers.iter().copied().filter(|one| leaving.contains(one) && one.is_ipv4()).collect(),
+        cut_off: offers.iter().copied().filter(|one| leaving.contains(one) && one.is_ipv6()).collect(),
         failed: leaving.clone(),
         wants: holds.clone(),
         checks: (0..).zip(&offers).map(|(name, address)| (name, address.is_ipv4())).collect(),

@@ -12,13 +12,14 @@ use standin_base::address_options::is_link_local;
 use standin_base::host::{Fact, Placed};
 use standin_base::sorted::difference;
 use standin_leases::addresses::reconcile::Then;
+use standin_leases::ranks::Rank;
 
 use super::LocalAddresses;
 use crate::api::config::{AddressConfig, LinkConfig};
 use crate::api::host::{Job, RouteSet};
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::reachability::verdict::{LinkProblem, Verdict};
+use crate::reachability::verdict::LinkProblem;
 
 /// The length of the common prefix of two addresses; none if their families differ.
 const fn common_bits(one: IpAddr, other: IpAddr) -> Option<u32> {
@@ -286,15 +287,13 @@ impl LocalAddresses {
         self.without(|name| self.kernel.is_up(name))
     }
 
-    /// The same for a link that reaches no client, because of a dead port or a problem that the host reports, such as a lost uplink.
-    pub(crate) fn on_dead_links(&self) -> BTreeSet<IpAddr> {
-        let is_dead = |problem: &LinkProblem| {
-            matches!(problem, LinkProblem::Other(_) | LinkProblem::Known(Verdict::CutOff))
-        };
-        if !self.problems.values().any(is_dead) {
+    /// The same for a link whose problems allow at most this rank.
+    pub(crate) fn limited_to(&self, rank: Rank) -> BTreeSet<IpAddr> {
+        let limits = |problem: &LinkProblem| problem.best_rank() <= rank;
+        if !self.problems.values().any(limits) {
             return BTreeSet::new();
         }
-        self.without(|name| self.kernel.is_up(name) && !self.problems.get(name).is_some_and(is_dead))
+        self.without(|name| self.kernel.is_up(name) && !self.problems.get(name).is_some_and(limits))
     }
 
     /// The addresses that have no interface on one of their links that `works`, with the others of their groups.

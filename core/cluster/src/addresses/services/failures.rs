@@ -23,6 +23,8 @@ use super::{Group, Services};
 use crate::api::host::Job;
 use crate::api::service_types::{Remark, RemarkKind, START_PROVEN_AFTER};
 use crate::context::Context;
+use crate::transport::peers::Peer;
+use crate::transport::turn::Turn;
 use crate::transport::wire::Retry;
 
 /// Where a node stands whose service has failed.
@@ -207,6 +209,27 @@ impl Services {
             })
         };
         if self.forgets_failed_starts { Vec::new() } else { self.members().filter_map(retry).collect() }
+    }
+
+    /// What this node's heartbeats say of its services, if it has any.
+    pub(crate) fn turn(&self) -> Option<Turn> {
+        (!self.groups.is_empty()).then(|| Turn::of(&self.retries(), self.statuses()))
+    }
+
+    /// A peer's turn at the service of an address. Its heartbeats count if they show that its details are outdated.
+    pub(in crate::addresses) fn turn_of(&self, peer: &Peer, address: IpAddr) -> Turn {
+        if !self.indices.contains_key(&address) {
+            return Turn::default();
+        }
+        let Some((details, arrived)) = &peer.details else { return peer.state.turn.unwrap_or_default() };
+
+        if let Some(heard) = peer.state.turn
+            && peer.heard > Some(*arrived)
+            && heard != Turn::of(&details.retries, &details.services)
+        {
+            return heard;
+        }
+        Turn::of(self.retries_of(address, &details.retries), self.of_address(address, &details.services))
     }
 
     /// Those of a node's retries that concern an address.
