@@ -122,6 +122,10 @@ plants! {
     RefusedClaimIsKept "refused-claim-is-kept",
     /// Every call of a claim starts as soon as it is due.
     ClaimsAreUnbounded "claims-are-unbounded",
+    /// A standby never calls `verify`, and offers claimed addresses although the provider does not answer it.
+    StandbyIsTrusted "standby-is-trusted",
+    /// A node keeps an address although none of its calls of `take` is answered.
+    UnansweredClaimIsKept "unanswered-claim-is-kept",
     /// A node ignores the nodes whose quorum was forced without it.
     ForcedListIsIgnored "forced-list-is-ignored",
     /// A quorum is forced although another host answers for an address.

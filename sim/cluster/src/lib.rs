@@ -158,6 +158,8 @@ impl Kit for ClusterKit {
         (Plant::ClaimIsVerifiedOnce.name(), 500),
         (Plant::RefusedClaimIsKept.name(), 2_000),
         (Plant::ClaimsAreUnbounded.name(), 500),
+        (Plant::StandbyIsTrusted.name(), 2_000),
+        (Plant::UnansweredClaimIsKept.name(), 2_000),
         (Plant::ForcedListIsIgnored.name(), 500),
         (Plant::ForceIgnoresHolders.name(), 2_000),
         (Plant::LeaseRevives.name(), 200),

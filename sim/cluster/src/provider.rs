@@ -17,6 +17,8 @@ use crate::daemon::{Simulated, daemon};
 
 /// How long a call takes without a fault.
 pub const CALL: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(200));
+/// How soon a standby repeats a `verify` that had no answer.
+pub(super) const PROBE_RETRY: Duration = Duration::from_secs(5);
 /// The exit status of a call that was throttled.
 const THROTTLED: u8 = 75;
 
@@ -124,6 +126,36 @@ pub(super) fn recovery_time(file: &Config) -> Duration {
     claimed(file).next().map_or(Duration::ZERO, |_| {
         timeout + verify_every.max(timeout) + spacing_time(file) + queue_time(file, CALL.1).times(3)
     })
+}
+
+/// Whether a host may have been impaired for claimed addresses since `from`: it had had no answer yet, one of its calls
+/// has had none, or it has had no time to probe after a holder's first unanswered `verify`.
+pub(super) fn may_lack_answer(world: &World<impl Simulated>, host: HostId, from: Moment) -> bool {
+    let file = host::active_config(world, host);
+    if claimed(file).next().is_none() {
+        return false;
+    }
+    let calls = &host::provider(world).calls;
+    let is_own = |call: &&Call| call.host == host && call.life == world.host(host).lives;
+    let has_answer =
+        calls.iter().filter(is_own).any(|call| call.result != ClaimResult::Unknown && call.ends <= from);
+
+    let aftermath = PROBE_RETRY + CALL.1.times(5) + queue_time(file, CALL.1);
+    let mut recent = calls.iter().filter(|call| from < call.ends + aftermath);
+    !has_answer
+        || recent.any(|call| match call.result {
+            ClaimResult::Unknown => is_own(&call) || is_first_doubt(calls, call),
+            ClaimResult::Yes | ClaimResult::No => is_own(&call) && call.ends.since(call.started) > CALL.1,
+        })
+}
+
+/// Whether an unknown call is a holder's `verify` after one that has said yes.
+fn is_first_doubt(calls: &[Call], unknown: &Call) -> bool {
+    let is_earlier = |call: &&Call| {
+        call.host == unknown.host && call.address == unknown.address && call.started < unknown.started
+    };
+    let previous = calls.iter().rfind(is_earlier);
+    previous.is_some_and(|call| call.action == ClaimAction::Verify && call.result == ClaimResult::Yes)
 }
 
 /// Follows the hosts' files: clients reach an address with a claim only where the provider routes it.

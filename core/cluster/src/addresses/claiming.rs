@@ -6,9 +6,9 @@
 //! - the provider has refused `take` three times, and accepted none;
 //! - it has accepted one, and the address is not verified after twice `timeout` (and after three accepted calls or 30
 //!   s); or
-//! - `take` has had no answer three times and for 30 s, and the address has not been served here. This needs a cluster
-//!   that has finished starting, no `return-home`, and no served address in the group: otherwise the move could take
-//!   served addresses along.
+//! - `take` has had no answer three times and for 30 s, and the address has not been served here. This needs a group
+//!   without a served address, which the move would take along. The address does not return, since the node then
+//!   stays impaired until one of its [probes](super::probing) is answered.
 //!
 //! Both waits grow, so that nodes do not keep undoing each other's moves. The first is at least twice the node's last
 //! move, up to 10 minutes. Both double each time that it gives the address up, and are four times as long if another
@@ -111,13 +111,10 @@ impl Addresses {
         cx: &mut Context<'_>,
         address: IpAddr,
         (end, output): (&CommandEnd, &str),
-        cluster_started: bool,
         settings: &Settings,
     ) {
-        // An unknown result must move no served address: neither with its group, nor to restore the balance.
-        let may_leave = !settings.config.return_home
-            && cluster_started
-            && !settings.config.group_of(address).into_iter().any(|one| self.serves(one));
+        // An unknown result must move no served address of the group.
+        let may_leave = !settings.config.group_of(address).into_iter().any(|one| self.serves(one));
         self.claims.finished(cx, address, (end, output), may_leave);
     }
 
@@ -144,10 +141,11 @@ impl Addresses {
         Some((changes.addresses.into_iter().collect(), Changed::OFFERS.when(changes.failures)))
     }
 
-    /// Makes this node impaired for the addresses that it has failed to claim, and for their groups.
-    pub(crate) fn withhold_refused_claims(&self, lists: &mut Lists, settings: &Settings) {
-        let withheld: BTreeSet<IpAddr> =
+    /// Makes this node impaired for the addresses that it has failed to claim or may be unable to, and for their groups.
+    pub(crate) fn withhold_claims(&self, lists: &mut Lists, settings: &Settings) {
+        let mut withheld: BTreeSet<IpAddr> =
             self.claims.withheld().flat_map(|one| settings.config.group_of(one)).collect();
+        withheld.extend(&self.unproven.addresses);
         if !withheld.is_empty() {
             lists.lower(Rank::Impaired, |_, address| withheld.contains(&address));
         }
@@ -172,13 +170,15 @@ impl Addresses {
     /// Why this node leaves an address to others, if that is because of a claim, in words that follow the node's name.
     pub(crate) fn claim_refusal(&self, address: IpAddr, settings: &Settings) -> Option<String> {
         let group = settings.config.group_of(address);
-        let refused = self.claims.withheld().find(|one| group.contains(one))?;
+        let Some(refused) = self.claims.withheld().find(|one| group.contains(one)) else {
+            return self.probe_refusal(address);
+        };
         let problem = self.claims.problem(refused)?;
         Some(format!("could not claim {refused} ({problem}): repair that, then run `standin reload` there"))
     }
 }
 
-fn claim_environment(place: &Placed, node: IpAddr) -> Vec<(String, String)> {
+pub(super) fn claim_environment(place: &Placed, node: IpAddr) -> Vec<(String, String)> {
     let variables = [
         ("ADDRESS", place.address.to_string()),
         ("PREFIX", place.prefix.to_string()),

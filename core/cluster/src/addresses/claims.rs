@@ -5,7 +5,7 @@
 //!
 //! An address has one call at a time. Takes start first, then the verifications of unserved addresses, the periodic
 //! ones, and releases. If a `take` or `verify` has waited for 5 s, every fourth call is the one that has waited
-//! longest. A running `release` is killed to make room for any other call.
+//! longest. A running `release` is killed to make room for any other call. [Probes](probes) come last.
 //!
 //! # Release
 //!
@@ -23,6 +23,7 @@
 //! is not called with `release`, nor is a claim that is removed while its address stays: either could interrupt a
 //! served address.
 
+mod probes;
 mod progress;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -35,6 +36,8 @@ use standin_base::machine::JobId;
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Plant, Plants};
 
+pub(super) use self::probes::HolderReports;
+use self::probes::Probes;
 use self::progress::{Event, Progress, doubled};
 use super::serials::Serial;
 use crate::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult};
@@ -76,6 +79,9 @@ struct Claim {
     progress: Progress,
     /// A `take` has been started.
     is_taken: bool,
+    /// It is served, and its last `verify` was unknown.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_doubted: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -136,6 +142,13 @@ pub(crate) struct Claims {
     due: Option<Instant>,
     changed: BTreeSet<IpAddr>,
     failures_changed: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    probes: Probes,
+    #[cfg_attr(feature = "serde", serde(default))]
+    unknown_verifies: u32,
+    /// Grows with each result, reload, and end of a claim.
+    #[cfg_attr(feature = "serde", serde(default))]
+    revision: u64,
 }
 
 impl Claims {
@@ -144,13 +157,32 @@ impl Claims {
     }
 
     /// Uses these claims from now on. Addresses that were refused get another chance.
-    pub(crate) fn configure(&mut self, now: Instant, addresses: &[AddressConfig], options: ClaimOptions) {
+    pub(crate) fn configure(
+        &mut self,
+        cx: &mut Context<'_>,
+        addresses: &[AddressConfig],
+        options: ClaimOptions,
+    ) {
+        let now = cx.now;
+        let commands = addresses.iter().filter_map(|one| Some((one.address, one.claim.clone()?))).collect();
+        let before = core::mem::replace(&mut self.commands, commands);
         self.options = options;
-        self.commands = addresses.iter().filter_map(|one| Some((one.address, one.claim.clone()?))).collect();
+        self.revision += 1;
+        if self.commands.is_empty() {
+            self.probes.reset(cx);
+        } else {
+            self.probes.reloaded(cx, before != self.commands);
+        }
+
         self.failures_changed |= !self.penalties.is_empty();
         self.penalties.clear();
         self.held.values_mut().for_each(|claim| claim.progress.reloaded(now, &options));
         self.due = (!self.held.is_empty() || !self.releases.is_empty()).then_some(now);
+    }
+
+    /// Whether the file has a claim.
+    pub(crate) fn has_any(&self) -> bool {
+        !self.commands.is_empty()
     }
 
     /// Whether the file has a claim for an address.
@@ -190,8 +222,8 @@ impl Claims {
         cx.notice(Notice::Claiming { address });
         let target =
             Target { command, place: place.clone(), environment: environment(), serial: None, incarnation };
-        self.held
-            .insert(address, Claim { target, progress: Progress::new(cx.now, was_served), is_taken: false });
+        let progress = Progress::new(cx.now, was_served);
+        self.held.insert(address, Claim { target, progress, is_taken: false, is_doubted: false });
         if let Some(until) = self.penalties.get_mut(&address).and_then(|penalty| penalty.until.as_mut()) {
             *until = Instant::NEVER;
         }
@@ -206,22 +238,35 @@ impl Claims {
 
     /// An address is not assigned to this node any more. Kills its call, and queues its `release`.
     pub(super) fn give_up(&mut self, cx: &mut Context<'_>, address: IpAddr) {
-        if self.holds(address)
-            && let Some(Claim { target, is_taken: true, .. }) = self.end(cx, address)
-        {
+        if !self.holds(address) {
+            return;
+        }
+        let Some(Claim { target, progress, is_taken, .. }) = self.end(cx, address) else { return };
+
+        if is_taken {
             self.releases.insert(address, (target, cx.now));
+        }
+        if progress.unknown > 0
+            && self.is_configured(address)
+            && let Some(problem) = progress.problem
+        {
+            self.probes.given_up_unanswered(cx.now, address, problem);
         }
     }
 
     fn end(&mut self, cx: &mut Context<'_>, address: IpAddr) -> Option<Claim> {
         self.kill(cx, address);
+        if self.probes.running_for() == Some(address) {
+            self.probes.kill(cx);
+        }
+        self.revision += 1;
         self.changed.insert(address);
         self.due = Some(cx.now);
         if let Some(Penalty { times, until: Some(until), .. }) = self.penalties.get_mut(&address) {
             *until = cx.now + doubled(WITHHELD, *times, WITHHELD_MAX);
         }
         let claim = self.held.remove(&address)?;
-        self.failures_changed |= claim.progress.problem.is_some();
+        self.failures_changed |= claim.progress.problem.is_some() || claim.is_doubted;
         Some(claim)
     }
 
@@ -253,10 +298,14 @@ impl Claims {
         (end, output): (&CommandEnd, &str),
         may_leave: bool,
     ) {
+        self.revision += 1;
+        if self.probes.running_for() == Some(address) {
+            return self.probe_finished(cx, end, output);
+        }
         let Some(Call { action, started, .. }) = self.running.remove(&address) else { return };
         self.due = Some(cx.now);
         let (mut result, failure) = (ClaimResult::of(end), end.failure(output));
-        let Some(Claim { progress, .. }) = self.held.get_mut(&address) else {
+        let Some(Claim { progress, is_doubted, .. }) = self.held.get_mut(&address) else {
             self.releases.remove(&address);
             if let Some(failure) = failure {
                 let problem = alloc::format!("`{}` {failure}", action.name());
@@ -276,7 +325,19 @@ impl Claims {
         let (before, pending_for) = (progress.problem.clone(), progress.pending_for(started));
         progress.experience.own_failures = self.penalties.get(&address).map_or(0, |penalty| penalty.times);
         progress.experience.last_move = self.last_move;
-        let event = progress.finished((started, cx.now), (result, failure), &self.options);
+        let event = progress.finished((started, cx.now), (result, failure.clone()), &self.options);
+
+        let was_doubted =
+            core::mem::replace(is_doubted, result == ClaimResult::Unknown && progress.is_verified);
+        self.unknown_verifies = self.unknown_verifies.wrapping_add(u32::from(*is_doubted));
+        self.failures_changed |= was_doubted || *is_doubted;
+        if result == ClaimResult::Unknown {
+            let problem = alloc::format!("`{}` {}", action.name(), failure.unwrap_or_default());
+            self.probes.holder_unanswered(cx.now, address, progress.unknown, problem);
+        } else {
+            self.probes.holder_answered(cx.now, address, started, self.options.verify_every);
+        }
+
         if progress.is_verified && self.plants.has(Plant::ClaimIsVerifiedOnce) {
             progress.due = Instant::NEVER;
         }
@@ -293,7 +354,7 @@ impl Claims {
                 self.failures_changed |= self.penalties.remove(&address).is_some();
             }
             Some(Event::Lost) => cx.notice(Notice::ClaimLost { address }),
-            Some(Event::Unanswered) if !may_leave => {}
+            Some(Event::Unanswered) if !may_leave || self.plants.has(Plant::UnansweredClaimIsKept) => {}
             Some(Event::Refused | Event::Unanswered) if !self.plants.has(Plant::RefusedClaimIsKept) => {
                 let penalty = self.penalties.entry(address).or_default();
                 penalty.problem = progress.problem.clone().unwrap_or_default();
@@ -390,6 +451,9 @@ impl Claims {
             let (&release, _) = release.filter(|_| urgency != Urgency::Release)?;
             self.drop_release(cx, release);
         }
+        if self.running.len() + 1 >= limit {
+            self.probes.kill(cx);
+        }
         let claims = self.waiting().filter(|(urgency, ..)| *urgency != Urgency::Release);
         let oldest = claims.map(|(_, due, address)| (due, address)).min();
         let starving = oldest.filter(|(oldest, _)| *oldest < due && now.since(*oldest) >= STARVING);
@@ -419,6 +483,7 @@ impl Claims {
     /// Kills the calls that still run when the daemon exits.
     pub(crate) fn abandon(&mut self, cx: &mut Context<'_>) {
         self.releases.clear();
+        self.probes.kill(cx);
         self.running
             .keys()
             .copied()
@@ -475,6 +540,11 @@ impl Claims {
     /// # Panics
     /// If an invariant is broken.
     pub(crate) fn check(&self) {
+        let probed = self.probes.running_for();
+        assert!(
+            probed.is_none_or(|address| !self.holds(address)),
+            "a probe is for an address that is not held"
+        );
         for (address, call) in &self.running {
             let is_release = call.action == ClaimAction::Release;
             assert!(

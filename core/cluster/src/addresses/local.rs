@@ -317,7 +317,7 @@ impl LocalAddresses {
     }
 
     /// Where an address belongs: where it is while that has a link, else on the least loaded interface that has one.
-    fn target(&self, address: IpAddr) -> Option<Placed> {
+    pub(super) fn target(&self, address: IpAddr) -> Option<Placed> {
         let config = self.configured.get(&address)?;
         let usable = || self.usable(&config.interfaces, config);
         let current = usable().find(|name| self.chosen.get(&address) == Some(name));

@@ -12,6 +12,7 @@ pub(crate) mod life_cycle;
 pub(crate) mod local;
 mod numbering;
 mod pair;
+mod probing;
 mod routes;
 mod serial_file;
 pub(crate) mod serials;
@@ -32,6 +33,7 @@ use self::kept_sockets::{KeptSockets, Return};
 use self::last_holders::LastHolders;
 use self::life_cycle::AddressState;
 use self::local::{LocalAddresses, Outcome, Sockets};
+use self::probing::Unproven;
 use self::routes::Routes;
 use self::serial_file::SerialFile;
 use self::serials::Serials;
@@ -55,6 +57,8 @@ pub(crate) struct Addresses {
     local: LocalAddresses,
     routes: Routes,
     claims: Claims,
+    #[cfg_attr(feature = "serde", serde(default))]
+    unproven: Unproven,
     #[cfg_attr(feature = "serde", serde(default))]
     services: Services,
     serials: Serials,
@@ -104,6 +108,7 @@ impl Addresses {
             routes: Routes::default(),
             services: Services::new(startup),
             claims: Claims::new(startup.plants),
+            unproven: Unproven::default(),
             serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
             serial_file,
             sockets: KeptSockets::default(),
@@ -125,7 +130,7 @@ impl Addresses {
     /// Follows the configuration. Returns how many addresses were added and removed.
     pub(crate) fn configure(&mut self, cx: &mut Context<'_>, settings: &Settings) -> ((u32, u32), Changed) {
         self.routes.reloaded();
-        self.claims.configure(cx.now, &settings.config.addresses, settings.config.claims);
+        self.claims.configure(cx, &settings.config.addresses, settings.config.claims);
         let counts = self.local.configure(cx, settings);
         self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
         self.configure_last_holders(settings);

@@ -236,7 +236,7 @@ notices! {
     "claim-lost" Warn ClaimLost { address: IpAddr } [address] =>
         "the provider no longer routes {address} to this host: taking it again";
     /// A call of an address's `claim` was refused, or gave no answer. It is logged once, and the call is retried. The
-    /// line has the command's last output. Check its credentials and the provider's API.
+    /// line has the command's last output. A standby logs its second unanswered `verify`. Check its credentials and the provider's API.
     "claim-failed" Warn ClaimFailed { address: IpAddr, problem: String } [address] => "{address}: {problem}";
     /// This node has failed to claim an address three times, so it leaves the address and its group to others. Repair
     /// what the line names, then run `standin reload`.

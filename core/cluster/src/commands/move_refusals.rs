@@ -44,10 +44,11 @@ pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview
     problem.map_or(Ok(()), |problem| Err(format!("node {} {problem}", overview.settings.endpoint.ip())))
 }
 
-/// Whether this node may offer an address, with its group, as soon as its probation is over.
+/// Whether this node may offer an address, with its group, as soon as its probation is over or its probe is answered.
 pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>) -> bool {
     let (group, view) = (overview.settings.config.group_of(address), overview.own_view());
-    overview.beacons.is_on_probation() && group.iter().any(|one| view.lists.rank(*one).is_impaired())
+    let is_waiting = overview.beacons.is_on_probation() || overview.addresses.awaits_probe(address);
+    is_waiting && group.iter().any(|one| view.lists.rank(*one).is_impaired())
 }
 
 /// Why this node does not offer an address, although it is healthy.

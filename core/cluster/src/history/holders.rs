@@ -455,7 +455,8 @@ impl Moves {
             entries.extend(self.service_gaps.take_waiting(now, one.address));
             let left = one.from.filter(|_| one.from != one.to).and_then(|from| self.host(from));
             let is_switching = left.is_some_and(|(_, node)| overview.health.roles().is_switching(now, node));
-            let is_failure = is_failure(&one.reason, is_switching);
+            let is_failure =
+                is_failure(&one.reason, is_switching) && !self.recent.is_claim_of_reload(&one, overview);
             let mut entry = self.interpret(now, one, overview);
             self.absence.complete(&mut entry, overview.host);
             self.recent.record(now, &entry, is_failure);

@@ -145,6 +145,7 @@ impl Moves {
 
     pub(crate) fn reloaded(&mut self, now: Instant, config: &Config) {
         self.history.reloaded(now);
+        self.recent.reloaded = Some(now);
         let addresses = config.addresses.iter().map(|one| one.address).collect();
         self.groups = Groups::new(config);
         self.withdrawals.clear();

@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::history::Move;
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
 use super::records::{Downtime, Entry, Event};
@@ -13,14 +14,20 @@ use crate::api::notice::Notice;
 use crate::api::risks::RECENT_MINUTES;
 use crate::api::status::{LastMove, Status};
 use crate::host_facts::HostFacts;
+use crate::report::Overview;
 
 const WINDOW: Duration = Duration::from_secs(RECENT_MINUTES * 60);
+/// How far apart the nodes may reload one file.
+const RELOAD_SPREAD: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Recent {
     addresses: BTreeMap<IpAddr, OfAddress>,
     revision: u64,
+    /// When this node last reloaded its file.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) reloaded: Option<Instant>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,7 +43,7 @@ struct OfAddress {
 
 /// Whether a reason is a failure. While a role `is_switching`, the checks of addresses are expected to change.
 pub(super) const fn is_failure(reason: &Reason, is_switching: bool) -> bool {
-    let Reason::Ineligible(_, obstacle) = reason else { return false };
+    let Reason::Ineligible(_, obstacle) = reason else { return matches!(reason, Reason::Reclaimed) };
     match obstacle {
         Obstacle::Removed
         | Obstacle::Stopped
@@ -94,6 +101,16 @@ impl Recent {
         one.failovers.retain(|at| now.since(*at) < WINDOW);
         one.failovers.extend(unplanned.then_some(now));
         self.revision += 1;
+    }
+
+    /// Whether a move may only be the new claim that follows a change of the file, here or on a node that has reloaded first.
+    pub(super) fn is_claim_of_reload(&self, one: &Move, overview: &Overview<'_>) -> bool {
+        let is_near = |at: Instant| at.since(one.began).max(one.began.since(at)) < RELOAD_SPREAD;
+        let mut details =
+            overview.peers.iter().filter_map(|(_, peer)| peer.details.as_ref().filter(|_| peer.up));
+        one.reason == Reason::Reclaimed
+            && (self.reloaded.is_some_and(is_near)
+                || details.any(|(details, _)| details.sections != overview.settings.config.sections))
     }
 
     /// Forgets the addresses that are no longer configured.

@@ -109,6 +109,9 @@ impl Node {
         if self.addresses.claims().has_work(cx.now) {
             self.poll_claims(cx);
         }
+        if !self.shutdown.has_begun() {
+            self.addresses.poll_probe(cx, &self.settings, &self.quorum);
+        }
     }
 
     #[inline(never)]

@@ -89,11 +89,19 @@ impl Node {
         self.changes.record(self.beacons.poll_link_reports(cx.now, self.addresses.local()));
     }
 
-    /// Precedes the lease, whose heartbeat would otherwise carry outdated ranks. Rivals and probations lower those too.
+    /// Precedes the lease, whose heartbeat would otherwise carry outdated ranks. Rivals, probations and probes lower those too.
     #[inline]
     fn update_report(&mut self, cx: &mut Context<'_>) {
         self.changes.record(self.beacons.follow(cx, &beacon_parts!(self), &self.quorum));
         self.changes.record(self.beacons.poll_probation(cx.now, &beacon_parts!(self)));
+        let revision = self.changes.revision();
+        self.changes.record(self.addresses.follow_probes(
+            cx.now,
+            revision,
+            &self.settings,
+            &self.peers,
+            &self.quorum,
+        ));
         self.report_self(cx);
     }
 

@@ -73,11 +73,13 @@ impl Overview<'_> {
             None if view.details().is_some_and(|details| details.unannounced.contains(&address)) => {
                 Obstacle::AnnouncementsDropped
             }
-            None if view.lists.rank(address).is_impaired() => unreachable
-                .or(claim)
-                .or_else(|| Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? }))
-                .or(has_no_endpoint.then_some(Obstacle::EndpointDown))
-                .unwrap_or(Obstacle::KernelRefused),
+            None if view.lists.rank(address).is_impaired() => {
+                let service = || Some(Obstacle::CheckDown { check: self.failed_service(&view, address)? });
+                let endpoint = has_no_endpoint.then_some(Obstacle::EndpointDown);
+                // Unanswered probes make a node impaired only after an address has left it, and so are not the cause.
+                let otherwise = || (!self.lacks_answers(&view, address)).then_some(Obstacle::KernelRefused);
+                return unreachable.or(claim).or_else(service).or(endpoint).or_else(otherwise);
+            }
             None if view
                 .details()
                 .is_some_and(|details| details.withdrawn.binary_search(&address).is_ok()) =>
@@ -153,6 +155,13 @@ impl Overview<'_> {
             view.leased && [holds, offers, failed, refused].iter().any(|list| list.contains(&address))
         };
         self.addresses.claims().is_configured(address) && self.views().iter().any(tries)
+    }
+
+    /// Whether a node's calls fail, and the group of an address has a claim.
+    fn lacks_answers(&self, view: &View<'_>, address: IpAddr) -> bool {
+        let is_claimed = |address| self.addresses.claims().is_configured(address);
+        view.details().is_some_and(|details| !details.claims.is_empty())
+            && self.settings.config.group_of(address).into_iter().any(is_claimed)
     }
 
     /// What its claim has to do with a node not serving an address.

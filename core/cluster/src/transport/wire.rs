@@ -116,6 +116,11 @@ pub(crate) struct Details {
     /// Why its `holder-endpoint` has not listened for some seconds.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) endpoint_failure: Option<String>,
+    /// The addresses that it serves although their last `verify` was unknown, and how many such results it has had.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) doubted_claims: Vec<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) unknown_verifies: u32,
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -170,7 +175,7 @@ pub(crate) struct LinkReport {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ClaimFailure {
     pub(crate) address: IpAddr,
-    /// The node leaves it to others.
+    /// The node has failed to take it, and leaves it to others.
     pub(crate) withheld: bool,
     pub(crate) problem: String,
 }
@@ -358,7 +363,7 @@ layouts! {
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
-        + recorder_stopped + router_watch + local_routes + endpoint_failure }
+        + recorder_stopped + router_watch + local_routes + endpoint_failure + doubted_claims + unknown_verifies }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }

@@ -133,6 +133,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("refused-claim-moves", "claims", "docs/development/claims.md, Guarantees"),
     ("slow-move-is-awaited", "claims", "docs/development/claims.md, Guarantees"),
     ("unknown-moves-nothing", "claims", "docs/development/claims.md, Guarantees"),
+    ("working-address-stays", "claims", "docs/development/claims.md, Guarantees"),
+    ("unanswered-claim-moves", "claims", "docs/development/claims.md, Guarantees"),
     ("take-needs-lease", "claims", "docs/development/claims.md, Guarantees"),
     ("claim-is-released", "claims", "docs/development/claims.md, Guarantees"),
     ("calls-are-bounded", "claims", "docs/development/claims.md, Guarantees"),

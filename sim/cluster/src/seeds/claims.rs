@@ -11,6 +11,7 @@ use super::super::provider::claimed;
 use super::script::{Script, joined, sample};
 
 const STREAM: u64 = 6_094;
+const API_OUTAGE_STREAM: u64 = 6_095;
 
 /// The value of the setting `claims`: mostly all addresses.
 pub(super) fn addresses(rng: &mut Rng, file: &Config) -> String {
@@ -115,6 +116,43 @@ pub(super) fn draw_busy_provider(it: &mut Script<'_>, seed: u64, wanted: &[&str]
         it.wait(10, 2_000);
         it.say(&format!("move {address} {host}"));
         it.wait(time, time * 4);
+    });
+    it.end();
+}
+
+/// In a few runs, the provider does not answer one host or all for so long that they notice. Meanwhile that host returns
+/// from a reboot, or an operator tries to move addresses.
+pub(super) fn draw_api_outage(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let name = "provider-fails";
+    let mut rng = Rng::new(seed, API_OUTAGE_STREAM);
+    if !wanted.contains(&name) || !rng.chance(200_000) {
+        return;
+    }
+    let Some(address) = address(&mut rng, it.config()) else { return };
+
+    it.begin(name, rng);
+    let host = it.node();
+    let who = if it.chance(30) { "all".to_owned() } else { host.to_string() };
+    let kind = it.pick(&["throttle", "throttle", "hang"]);
+    it.during(&format!("provider-{kind} {who}"), |it| match it.rng.below(3) {
+        0 => {
+            it.during(&format!("power-off {host}"), Script::rest);
+            it.wait(5_000, 20_000);
+            it.say(&format!("move {address} {host}"));
+            it.wait(2_000, 5_000);
+        }
+        1 => {
+            // The host has not noticed yet.
+            it.wait(10, 100);
+            it.say(&format!("move {address} {host}"));
+            it.wait(52_000, 65_000);
+        }
+        _ => {
+            it.wait(20_000, 45_000);
+            it.say(&format!("move {address} {host}"));
+            let other = it.node();
+            it.during(&format!("drain {other}"), Script::rest);
+        }
     });
     it.end();
 }

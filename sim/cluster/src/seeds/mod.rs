@@ -256,6 +256,7 @@ pub(super) fn draw_sequences(
     green_light::draw(&mut script, rng.clone().bits(), &allowed);
     services::draw(&mut script, rng.clone().bits(), &allowed);
     claims::draw_busy_provider(&mut script, rng.clone().bits(), &allowed);
+    claims::draw_api_outage(&mut script, rng.clone().bits(), &allowed);
     first::draw_defeated_fence(&mut script, rng.clone().bits(), &allowed);
     overload::draw(&mut script, rng.clone().bits(), &allowed);
     tolerances::draw(&mut script, rng.clone().bits(), &allowed);

@@ -107,7 +107,7 @@ pub(super) struct Progress {
     may_be_served: bool,
     attempt: Attempt,
     /// Unknown results in a row, and when the first of those calls started.
-    unknown: u32,
+    pub(super) unknown: u32,
     unknown_since: Instant,
     /// Until when it is verified often; none before the first verification.
     watch_until: Option<Instant>,

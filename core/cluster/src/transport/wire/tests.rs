@@ -131,9 +131,9 @@ fn a_stored_timed_drain_only_appends_a_flag_to_the_released_command() {
 fn details_may_end_before_their_appended_fields() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    // `endpoint_failure`, `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`, `version`, `last_stall`, `remarks`,
-    // `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
-    for length in [1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
+    // `unknown_verifies`, `doubted_claims`, `endpoint_failure`, `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`,
+    // `version`, `last_stall`, `remarks`, `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
+    for length in [4, 4, 1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

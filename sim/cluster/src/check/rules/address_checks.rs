@@ -13,6 +13,7 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use super::placement::is_claimed;
 use crate::check::Verdict;
 use crate::check::observe::host_set::HostSet;
 use crate::check::observe::observer::Observer;
@@ -20,6 +21,7 @@ use crate::check::observe::timeline::before;
 use crate::daemon::Simulated;
 use crate::host;
 use crate::options::{is_for_addresses, members_of_group};
+use crate::provider::may_lack_answer;
 
 /// For how long a role's check may pass on two nodes, beyond its next result.
 pub(super) const SWITCHOVER: Duration = Duration::from_secs(5);
@@ -112,12 +114,18 @@ impl<'a> Demands<'a> {
 /// Judges the `holder` of an address in a cluster that has been calm since `from`.
 pub(super) fn check_holder(
     seen: &Observer,
+    world: &World<impl Simulated>,
     (nodes, file): (HostSet, &Config),
     (address, holder): (IpAddr, HostId),
     from: Moment,
 ) -> Verdict {
     let demands = Demands::of(seen, file, address);
-    let able = |from| nodes.filter(|host| seen.is_eligible(host, from) && demands.are_met(host, from));
+    let may_wait = |host, from| is_claimed(file, &demands.group) && may_lack_answer(world, host, from);
+    let able = |from| {
+        nodes.filter(|host| {
+            seen.is_eligible(host, from) && demands.are_met(host, from) && !may_wait(host, from)
+        })
+    };
     for check in
         demands.required.iter().filter(|check| demands.is_up(holder, &check.name, from) == Some(false))
     {

@@ -1,5 +1,7 @@
 //! Claims, judged by the provider's routes and by the calls that it has received.
 
+mod api_outages;
+
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -11,12 +13,15 @@ use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
+use self::api_outages::ApiOutages;
 use super::address_checks::Demands;
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::{Rule, Verdict};
 use crate::daemon::{RunsCluster as _, Simulated, daemon};
 use crate::host;
-use crate::provider::{CALL, Call, ProviderFault, claimed, has_claim, queue_time, spacing_time};
+use crate::provider::{
+    CALL, Call, ProviderFault, claimed, has_claim, may_lack_answer, queue_time, spacing_time,
+};
 
 /// How soon a late call is repaired, for how long after a move, and how long calls may take for that.
 const REPAIR: Duration = Duration::from_secs(5);
@@ -75,6 +80,7 @@ pub(super) struct Claims {
     due: Moment,
     compared: usize,
     looked: u64,
+    api_outages: ApiOutages,
 }
 
 fn is_assigned(world: &World<impl Simulated>, host: HostId, address: IpAddr) -> bool {
@@ -228,7 +234,11 @@ impl Claims {
             return Ok(());
         };
         let demands = Demands::of(seen, file, address);
-        let is_able = |other: &HostId| seen.is_eligible(*other, from) && demands.are_met(*other, from);
+        let is_able = |other: &HostId| {
+            seen.is_eligible(*other, from)
+                && demands.are_met(*other, from)
+                && !may_lack_answer(world, *other, from)
+        };
         match nodes.without(host).iter().find(is_able) {
             Some(other) if is_assigned(world, host, address) => {
                 let what = format!(
@@ -309,10 +319,15 @@ impl Rule for Claims {
     const PROMISE: &'static str =
         "The provider routes a claimed address to its holder, or the status says so.";
 
+    fn changed(&mut self, _: &Observer, world: &World<impl Simulated>) -> Verdict {
+        self.api_outages.follow_faults(world);
+        Ok(())
+    }
+
     #[expect(clippy::wildcard_enum_match_arm, reason = "other events concern no claim")]
     fn notice(
         &mut self,
-        _: &Observer,
+        seen: &Observer,
         world: &World<impl Simulated>,
         host: HostId,
         notice: &Notice,
@@ -325,6 +340,7 @@ impl Rule for Claims {
                     Tenure { life: world.host(host).lives, began: now, since: now, ..Tenure::default() };
                 self.tenures.insert((host, address), tenure);
                 self.ended.retain(|it| (it.0, it.1) != (host, address));
+                self.api_outages.claiming(seen, host, address)?;
             }
             Notice::Released { address } | Notice::AddressFenced { address } => {
                 self.tenures.remove(&(host, address));
@@ -334,7 +350,10 @@ impl Rule for Claims {
                 let tenure = self
                     .tenure(world, host, address)
                     .filter(|it| it.is_verified && !is_assigned(world, host, address));
-                self.ended.extend(tenure.map(|it| (host, address, it.since)));
+                if let Some(since) = tenure.map(|tenure| tenure.since) {
+                    self.ended.push((host, address, since));
+                    self.api_outages.releasing(seen, world, host, address);
+                }
             }
             Notice::LeaseLost => {
                 self.lease_lost.insert(host, now);
@@ -356,7 +375,10 @@ impl Rule for Claims {
                     format!("{host} gives up serving {address}, although the provider's last answer was yes");
                 return Err(Violation::safety("unknown-moves-nothing", what));
             }
-            Notice::ClaimRefused { address, .. } => self.check_wait(world, host, address)?,
+            Notice::ClaimRefused { address, .. } => {
+                self.api_outages.gave_up(address);
+                self.check_wait(world, host, address)?;
+            }
             _ => {}
         }
         Ok(())
@@ -377,6 +399,7 @@ impl Rule for Claims {
             let Some(tenure) = self.tenure(world, host, address) else { continue };
             if host::provider(world).routes_to(address) != Some(host) {
                 self.check_repair(seen, world, (address, tenure), (host, holders.since))?;
+                self.api_outages.check_down(seen, world, address, tenure, host, holders.since)?;
             }
             if tenure.refused.is_some_and(|at| at <= from) {
                 Self::check_refusal(seen, world, (host, address), from)?;

@@ -46,10 +46,15 @@ fn server(world: &World<impl Simulated>, nodes: HostSet, address: IpAddr) -> Opt
         .find(|host| nodes.contains(*host) && !world.is_added_by_hand(*host, address))
 }
 
+/// Whether an address of a group has a claim.
+pub(super) fn is_claimed(file: &Config, group: &[IpAddr]) -> bool {
+    group.iter().any(|address| provider::has_claim(file, *address))
+}
+
 /// Whether a claim of a group may have taken longer than a move waits.
 fn may_wait_for_claim(world: &World<impl Simulated>, file: &Config, group: &[IpAddr]) -> bool {
     let calls = host::provider(world);
-    group.iter().any(|address| provider::has_claim(file, *address))
+    is_claimed(file, group)
         && (calls.was_meddled_with
             || provider::spacing_time(file) > Duration::ZERO
             || calls.calls.iter().any(|call| call.fault.is_some())
@@ -98,7 +103,7 @@ impl Placement {
             if !may_be_paused
                 && (!one.checks.is_empty() || !one.priority.is_empty() || !one.weights.is_empty())
             {
-                check_holder(seen, (nodes, file), (address, host), from)?;
+                check_holder(seen, world, (nodes, file), (address, host), from)?;
             }
             let first = one.group.as_ref().map(|group| *groups.entry(group).or_insert((address, host)));
             if let Some((first, other)) = first.filter(|(_, other)| *other != host) {
@@ -133,7 +138,8 @@ impl Placement {
             let group = group_of(file, one.address);
             let mut rivals = file.addresses.iter().filter(|other| group.contains(&other.address));
             let is_unanimous = rivals.all(|other| other.prefer.is_empty() || other.prefer == one.prefer);
-            if is_unanimous && !seen.requests.pins.may_be_pinned(&group, from) {
+            let may_wait = is_claimed(file, &group) && provider::may_lack_answer(world, best, from);
+            if is_unanimous && !may_wait && !seen.requests.pins.may_be_pinned(&group, from) {
                 let what =
                     format!("{} is on {host}, although it prefers {best}, which is eligible", one.address);
                 return Err(Violation::liveness("preferred-node-serves", what));
