@@ -2,6 +2,7 @@
 
 mod bursts;
 mod checks;
+mod cloud_budget;
 mod deep;
 mod default_protocol;
 mod empty_passes;

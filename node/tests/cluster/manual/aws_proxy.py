@@ -1,7 +1,7 @@
 """Passes the hosts' requests to moto on this host's loopback interface, with faults.
 
 The file /run/shared/fault-ADDRESS names the fault of the host with that address: an error code to answer with, `drop` to
-close the connection, or `hold` to delay changes until the file says something else.
+close the connection, `read-only` to refuse changes, or `hold` to delay changes until the file says something else.
 """
 
 import http.client
@@ -32,6 +32,8 @@ class Proxy(http.server.BaseHTTPRequestHandler):
             self.note("held")
             while self.fault() == "hold":
                 time.sleep(0.01)
+        if fault == "read-only" and not self.action.startswith("Describe"):
+            fault = "UnauthorizedOperation"
         if fault in STATUS:
             error = f"<Error><Code>{fault}</Code><Message>injected</Message></Error>"
             status, body = STATUS[fault], f"<Response><Errors>{error}</Errors></Response>".encode()

@@ -23,7 +23,7 @@ const ELASTIC: &str = "203.0.113.10";
 #[ignore = "slow: each call of aws takes a second"]
 fn slow_a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     let Some(mut aws) = Aws::new("guide-aws") else { return };
-    aws.fault(0, "UnauthorizedOperation");
+    aws.fault(0, "read-only");
     aws.follow("## AWS: a private address", "## AWS: an elastic IP");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …claim verified"));
     aws.assert_routes_to(1);
@@ -33,6 +33,7 @@ fn slow_a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …(RequestLimitExceeded)…"));
     aws.assert_routes_to(1);
     aws.fault(1, "");
+    aws.prints(2, "standin status", "Cluster healthy.");
 
     aws.late_call(2, Duration::ZERO);
 }

@@ -258,6 +258,14 @@ fn slow_a_holder_repairs_an_alias_that_a_late_write_has_erased() {
     println!("an alias IP was repaired after {repaired:.1} s, and answered {moved:.1} s after a power loss");
 }
 
+/// The section `[claims]` of the guide's file.
+fn claim_options() -> String {
+    let guide = section("guides/clouds.md", "Hetzner: floating IPs");
+    let (_, rest) = guide.split_once("\n[claims]\n").unwrap();
+    let (options, _) = rest.split_once("[[address]]").unwrap();
+    format!("[claims]\n{options}")
+}
+
 fn token() -> String {
     "w".repeat(64)
 }
@@ -315,7 +323,7 @@ impl Hetzner {
         );
     }
 
-    /// Starts a cluster with the guide's settings for many addresses. One host serves them all.
+    /// Starts a cluster with the guide's settings and many addresses. One host serves them all.
     fn start_with_floating_ips(&mut self, count: usize) -> Vec<String> {
         let section = |id| {
             let claim = format!("/run/shared/claim-hetzner floating-ip {id}");
@@ -326,8 +334,7 @@ impl Hetzner {
         let sections: String = (1..=count).map(section).collect();
         let nodes = r#"nodes = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]"#;
         self.reader.start_routed_service();
-        self.reader.configure_with_key(&format!("{nodes}\n{sections}"));
-        self.follow("Hetzner's budget of requests");
+        self.reader.configure_with_key(&format!("{nodes}\n{}{sections}", claim_options()));
         self.reader.run("# On every host\nsystemctl start standin", None);
         self.reader.wait_until_healthy();
         (1..=count).map(|id| format!("198.51.100.{id}")).collect()

@@ -22,7 +22,10 @@ pub(super) const CLAIMS: &[Spec] = &[
     Spec::new("verify-every")
         .takes("a duration from \"2s\" to \"1h\"")
         .default("\"30s\"")
-        .says(&["How often a served address is verified, once the first minute after a move is over."])
+        .says(&[
+            "How often a served address is verified, once the first minute after a move is over. Each standby runs one",
+            "`verify` as often, to find out whether the provider answers it.",
+        ])
         .read(|value, parsed| {
             let range = Duration::from_secs(2)..=Duration::from_secs(3_600);
             duration(value, range).map(|time| parsed.file.claim_options.verify_every = time)
