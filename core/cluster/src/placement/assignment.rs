@@ -171,7 +171,7 @@ impl Assignment {
         }
         let have_waits_changed = self.recent.poll(now, delay, leases, quorum.me())
             | self.shared.poll(now, inputs, leases, quorum.me());
-        if have_waits_changed | self.outages.poll(now, config, leases, last_holders, peers) {
+        if have_waits_changed | self.outages.poll(now, config, leases, last_holders, peers, inputs.own) {
             self.invalidate();
         }
         if !leases.leads() {

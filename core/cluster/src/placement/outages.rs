@@ -1,6 +1,6 @@
 //! After an outage of all nodes, an address goes back to its last holder, which may still have its connections.
 //!
-//! There is no such outage while any node offers the address. Even one that ranks itself as useless may have been repaired.
+//! There is no such outage while any node [may serve](LiveNode::may_serve), if only one that has lately failed to.
 //!
 //! Nodes do not recover at the same instant, so the others wait a moment for it. They do not where only one node at a time
 //! can serve, as with a database's primary: there the gap between two holders is a switchover.
@@ -24,8 +24,10 @@ use standin_leases::{Leases, Member};
 use crate::addresses::last_holders::LastHolders;
 use crate::api::config::Config;
 use crate::api::node_flags::NodeFlags;
+use crate::reachability::verdict::LinkProblem;
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::{Peer, Peers};
+use crate::transport::wire::Details;
 
 /// How much later than the first node the last holder may become eligible.
 const LAST_HOLDER_WAIT: Duration = Duration::from_secs(1);
@@ -69,6 +71,7 @@ impl Outages {
         leases: &Leases,
         last_holders: Option<&LastHolders>,
         peers: &Peers,
+        own: &Details,
     ) -> bool {
         let has_lease = leases.lease_end().is_some();
         let live_peers = (!has_lease || !self.waits.is_empty())
@@ -80,7 +83,7 @@ impl Outages {
             let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
             let has_lapsed = before.zip(incarnations).is_some_and(|(before, after)| before != after);
             let last_holder = |address| peers.get(last_holders?.of(address)?);
-            self.follow(now, config, &live_nodes(now, leases, peers), has_lapsed, last_holder);
+            self.follow(now, config, &live_nodes(now, leases, peers, own), has_lapsed, last_holder);
         }
         self.due.take_if(|due| now >= *due).is_some()
     }
@@ -95,7 +98,10 @@ impl Outages {
         last_holder: impl Fn(IpAddr) -> Option<&'a Peer>,
     ) {
         for address in config.addresses.iter().map(|one| one.address) {
-            let able = nodes.iter().filter(|node| node.rank(address) != Rank::None).take(2).count();
+            let is_lost =
+                |peer: &Peer| !peer.has_stopped() && nodes.iter().all(|node| node.peer != Some(peer.member));
+            let is_holder_lost = last_holder(address).is_some_and(is_lost);
+            let able = nodes.iter().filter(|node| node.may_serve(address, is_holder_lost)).take(2).count();
             let is_held = nodes.iter().any(|node| node.lists.holds.contains(&address));
             if able > 1 {
                 self.alone_since.remove(&address);
@@ -112,8 +118,9 @@ impl Outages {
                 self.waits.entry(address).or_insert((until, had_standby));
             }
             if let Some((until, _)) = self.waits.get_mut(&address) {
+                let has_taker = nodes.iter().any(|node| node.rank(address) != Rank::None);
                 *until =
-                    if able > 0 { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
+                    if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
             }
         }
     }
@@ -174,22 +181,49 @@ impl Outages {
 
 /// This node, or a peer to which it grants.
 struct LiveNode {
+    /// None for this node.
+    peer: Option<Member>,
     has_lease: bool,
     lists: Arc<Lists>,
+    /// The best rank that its worst link allows.
+    link: Rank,
 }
 
 impl LiveNode {
     fn rank(&self, address: IpAddr) -> Rank {
         if self.has_lease { self.lists.rank(address) } else { Rank::None }
     }
+
+    /// Whether clients might get an answer from it. A host in its back-off may have been repaired, but one without an uplink
+    /// has not. One that seems to be cut off may be wrong, which is worth a try unless the last holder is about to return.
+    fn may_serve(&self, address: IpAddr, is_holder_lost: bool) -> bool {
+        let rank = self.rank(address);
+        match if rank == Rank::Useless { self.link } else { rank } {
+            Rank::None | Rank::Useless => false,
+            Rank::CutOff => is_holder_lost,
+            Rank::Impaired | Rank::LastResort | Rank::Full => true,
+        }
+    }
 }
 
-fn live_nodes(now: Instant, leases: &Leases, peers: &Peers) -> Vec<LiveNode> {
-    let this = LiveNode { has_lease: leases.lease_end().is_some(), lists: leases.lists() };
+fn worst_link(details: &Details) -> Rank {
+    let problems = details.interfaces.iter().filter_map(|interface| interface.problem.clone());
+    problems.map(|problem| LinkProblem::from(problem).best_rank()).min().unwrap_or(Rank::Full)
+}
+
+fn live_nodes(now: Instant, leases: &Leases, peers: &Peers, own: &Details) -> Vec<LiveNode> {
+    let has_lease = leases.lease_end().is_some();
+    let this = LiveNode { peer: None, has_lease, lists: leases.lists(), link: worst_link(own) };
     let mut nodes = Vec::from([this]);
     for (_, peer) in peers.iter().filter(|(_, peer)| leases.is_live(now, peer.member)) {
         if let Some(Report { leased, lists: Some(lists), .. }) = leases.report_of(peer.member) {
-            nodes.push(LiveNode { has_lease: *leased, lists: Arc::clone(lists) });
+            let link = peer.details.as_ref().map_or(Rank::Full, |(details, _)| worst_link(details));
+            nodes.push(LiveNode {
+                peer: Some(peer.member),
+                has_lease: *leased,
+                lists: Arc::clone(lists),
+                link,
+            });
         }
     }
     nodes
