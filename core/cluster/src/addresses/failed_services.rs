@@ -102,10 +102,13 @@ impl Addresses {
 
     /// Shortens the back-off of the addresses that the kernel has refused, if no peer is better than impaired.
     pub(crate) fn poll_turns(&mut self, now: Instant, peers: &Peers) {
+        let is_starting = |peer: &Peer, address: IpAddr| {
+            self.services.turn_of(peer, address).is_kept || peer.hooks.promoting.contains(address)
+        };
         let delay_for = |peer: &Peer, address: IpAddr, since_failure: Duration| {
             if peer.lists.rank(address) > Rank::Impaired {
                 TURN_AFTER_BETTER_HOST
-            } else if peer.lists.holds.contains(&address) && self.services.turn_of(peer, address).is_kept {
+            } else if peer.lists.holds.contains(&address) && is_starting(peer, address) {
                 // The holder got the address back at that failure, so its start has taken this long.
                 since_failure.times(TURN_AFTER_STARTS)
             } else {
