@@ -87,6 +87,11 @@ impl Contact {
         self.heard.is_some_and(|at| now.since(at) < self.grant) && !self.has_replied(now)
     }
 
+    /// Whether its beacons have lately arrived, and after that time.
+    pub(super) fn is_heard_since(&self, now: Instant, since: Instant) -> bool {
+        self.heard.is_some_and(|at| at > since && now.since(at) < REPLY_VALIDITY)
+    }
+
     fn has_replied(&self, now: Instant) -> bool {
         self.replied.is_some_and(|at| now.since(at) < REPLY_VALIDITY)
     }

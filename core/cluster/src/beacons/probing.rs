@@ -141,13 +141,20 @@ impl Link {
         self.depends_on_configured_gateway() || self.gateway.is_asked()
     }
 
-    fn verdict(&self) -> Option<Verdict> {
+    /// Whether the beacons of the peer that reaches the gateway still arrive. Then the port is not dead, whatever stops the
+    /// probes and the heartbeats.
+    fn hears_voucher(&self, now: Instant) -> bool {
+        let Some((voucher, failing_since)) = self.gateway.demoted_by() else { return false };
+        self.contacts.get(&voucher).is_some_and(|contact| contact.is_heard_since(now, failing_since))
+    }
+
+    fn verdict(&self, now: Instant) -> Option<Verdict> {
         if self.is_cut_off {
             Some(Verdict::CutOff)
         } else if !self.gateway.demotes() {
             None
         } else if !self.gateway.lacks_default_route() {
-            Some(Verdict::CutOff)
+            Some(if self.hears_voucher(now) { Verdict::Unanswered } else { Verdict::CutOff })
         } else if self.gateway.misses_its_voucher() || self.default_route.has_lost_ipv6_route() {
             Some(Verdict::LostRoute)
         } else {
@@ -504,11 +511,11 @@ impl Beacons {
     }
 
     /// The interfaces that clients cannot reach, and why.
-    pub(crate) fn verdicts(&self, parts: &Parts<'_>) -> BTreeMap<String, Verdict> {
+    pub(crate) fn verdicts(&self, now: Instant, parts: &Parts<'_>) -> BTreeMap<String, Verdict> {
         if parts.settings.plants.has(Plant::DeadPortIsKept) {
             return BTreeMap::new();
         }
-        self.links.values().filter_map(|link| Some((link.name.clone(), link.verdict()?))).collect()
+        self.links.values().filter_map(|link| Some((link.name.clone(), link.verdict(now)?))).collect()
     }
 
     /// The interfaces on which announcements have to wait.

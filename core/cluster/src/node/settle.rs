@@ -82,7 +82,7 @@ impl Node {
         if self.beacons.poll_ports(cx, &parts, &self.quorum)
             | self.beacons.poll_gateways(cx, &parts, &self.quorum)
         {
-            let verdicts = self.beacons.verdicts(&parts);
+            let verdicts = self.beacons.verdicts(cx.now, &parts);
             self.changes.record(self.addresses.set_verdicts(cx, verdicts));
             self.addresses.set_muted(cx, self.beacons.muted());
         }

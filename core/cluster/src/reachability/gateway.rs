@@ -331,6 +331,11 @@ impl Gateway {
         self.demotion.is_some_and(|(peer, _)| self.missed.contains(&peer))
     }
 
+    /// The peer that has caused the demotion, and when this node's probes began to fail.
+    pub(crate) fn demoted_by(&self) -> Option<(IpAddr, Instant)> {
+        self.demotion.map(|(peer, _)| (peer, self.failing_since))
+    }
+
     pub(crate) const fn while_apart(&self) -> Finding {
         self.while_apart
     }

@@ -16,6 +16,8 @@ use crate::api::status::InterfaceStatus;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Verdict {
     CutOff,
+    /// As `CutOff`, but beacons from the gateway's side still arrive, so clients may well reach the host.
+    Unanswered,
     LostRoute,
     /// Nothing shows that IPv6 is affected.
     LostIpv4Route,
@@ -49,7 +51,7 @@ impl Verdict {
     /// The only family that it affects, if there is one.
     pub(crate) const fn only_family(self) -> Option<Family> {
         match self {
-            Self::CutOff | Self::LostRoute => None,
+            Self::CutOff | Self::Unanswered | Self::LostRoute => None,
             Self::LostIpv4Route => Some(Family::V4),
             Self::LostAddress(only) => only,
         }

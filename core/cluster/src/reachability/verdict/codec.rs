@@ -10,6 +10,7 @@ impl Verdict {
     const fn encode(self) -> &'static str {
         match self {
             Self::CutOff => "has a carrier, but is cut off from its network",
+            Self::Unanswered => "receives beacons, but may be cut off, because its gateway does not answer",
             Self::LostRoute => "is cut off from other networks, because the host has no default route",
             Self::LostIpv4Route => {
                 "is cut off from other IPv4 networks, because the host has no IPv4 default route"
@@ -21,7 +22,7 @@ impl Verdict {
     }
 
     pub(crate) fn decode(text: &str) -> Option<Self> {
-        let probed = [Self::CutOff, Self::LostRoute, Self::LostIpv4Route];
+        let probed = [Self::CutOff, Self::Unanswered, Self::LostRoute, Self::LostIpv4Route];
         let lost = [None, Some(Family::V4), Some(Family::V6)].map(Self::LostAddress);
         probed.into_iter().chain(lost).find(|verdict| verdict.encode() == text)
     }
