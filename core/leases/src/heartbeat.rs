@@ -250,9 +250,10 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         let leader = self.election.as_leader_mut().filter(|leader| leader.leads_term(term));
+        let is_first = leader.as_ref().is_some_and(|leader| !leader.has_record_of(from));
         let is_news = leader.is_some_and(|leader| leader.record_report(from, &report));
         if self.mode() == Mode::Pair {
-            self.partner_reported(from);
+            self.partner_reported(from, is_first);
         }
         let known = self.report_of(from);
         let same_placement = known.is_some_and(|known| {

@@ -236,6 +236,11 @@ impl Leader {
         );
     }
 
+    /// Whether a node has reported or expired in this term.
+    pub(super) fn has_record_of(&self, member: Member) -> bool {
+        self.nodes.contains_key(&member)
+    }
+
     /// Whether a node's lease is known to have expired.
     #[inline]
     pub(super) fn is_expired(&self, member: Member) -> bool {

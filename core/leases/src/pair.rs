@@ -118,9 +118,10 @@ impl Leases {
     }
 
     /// A leader that has placed the addresses without its partner must not take them from it before it has placed again.
-    pub(super) fn partner_reported(&mut self, partner: Member) {
-        if let Some(leader) =
-            self.election.as_leader_mut().filter(|leader| leader.unreachable().contains(&partner))
+    /// The same goes for the partner's first report in this term: the one before may have waited in a queue during a stall.
+    pub(super) fn partner_reported(&mut self, partner: Member, is_first: bool) {
+        if let Some(leader) = self.election.as_leader_mut()
+            && (is_first || leader.unreachable().contains(&partner))
         {
             leader.clear_goal();
             self.offers_changed += 1;

@@ -45,7 +45,9 @@ impl Holdings {
             demote_isolated_partner(&mut reports, beacons);
             let unserved = unserved_by_partner(&reports, config);
             resolve_claims(&mut reports, |address| {
-                let is_senior = || leases.partner_keeps(address) && !unserved.contains(&address);
+                // After a stall, the leader may have assigned itself an address by an old report, without getting consent.
+                let has_served_first = leases.partner_keeps(address) || !leases.is_admitted(address);
+                let is_senior = || has_served_first && !unserved.contains(&address);
                 beacons.partner_keeps(address).unwrap_or_else(is_senior)
             });
         }
