@@ -18,6 +18,7 @@ mod isolation;
 mod last_held;
 mod link;
 mod link_reports;
+mod pair_group;
 pub(crate) mod pair_rule;
 mod pair_slot;
 mod pairing;
@@ -323,7 +324,8 @@ impl Beacons {
         }
         if let Some(partner) = &mut self.partner {
             let has_carrier = |name| working.contains_key(name);
-            partner.rule.follow_carriers(|address| {
+            let lists = parts.peers.get(partner.address).filter(|peer| peer.up).map(|peer| &*peer.lists);
+            partner.rule.follow_carriers(now, lists, |address| {
                 parts.local.configured(address).is_some_and(|it| !it.interfaces.iter().any(has_carrier))
             });
         }
