@@ -150,6 +150,8 @@ plants! {
     CloneIsBelieved "clone-is-believed",
     /// A node of a pair releases its addresses to a partner that does not hear it.
     HolderYieldsToDeafPartner "holder-yields-to-deaf-partner",
+    /// The nodes of a pair do not notice that only the grants of one of them arrive.
+    GrantsReplaceHeartbeats "grants-replace-heartbeats",
     /// A node of a pair does not wait for its partner's beacons after a start, a lapse or a link's return.
     PairDoesNotListen "pair-does-not-listen",
     /// Only a beacon that holds an address blocks it.

@@ -175,6 +175,7 @@ impl Kit for ClusterKit {
         (Plant::MajorityFounds.name(), 500),
         (Plant::UnrelatedClusterSilences.name(), 2_000),
         (Plant::HolderYieldsToDeafPartner.name(), 2_000),
+        (Plant::GrantsReplaceHeartbeats.name(), 2_000),
         (Plant::PairDoesNotListen.name(), 2_000),
         (Plant::WantsBlockNothing.name(), 2_000),
         (Plant::BothHoldersStay.name(), 2_000),

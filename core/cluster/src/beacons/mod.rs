@@ -18,6 +18,7 @@ mod isolation;
 mod last_held;
 mod link;
 mod link_reports;
+mod lost_heartbeats;
 mod pair_group;
 pub(crate) mod pair_rule;
 mod pair_slot;

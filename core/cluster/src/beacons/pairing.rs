@@ -3,6 +3,8 @@
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
+use standin_leases::message::Message;
+use standin_leases::{Leases, Plant};
 
 use super::pair_rule::Steps;
 use super::{Beacons, Parts};
@@ -20,6 +22,22 @@ impl Beacons {
     /// partner that runs takes it in any case, and an early release would only break the stop order if the partner is down.
     pub(crate) fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.partner.as_ref().is_some_and(|partner| partner.rule.defends(now, address))
+    }
+
+    /// Whether to ignore a message, because it is from a partner whose [heartbeats are lost](super::lost_heartbeats).
+    pub(crate) fn ignores(&mut self, now: Instant, from: IpAddr, message: &Message, leases: &Leases) -> bool {
+        let Some(partner) = self.partner.as_mut().filter(|partner| partner.address == from) else {
+            return false;
+        };
+        partner.short_messages.ignores(now, message, leases.peer_timeout())
+            && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
+    }
+
+    /// Whether lease messages must go to a peer by TCP too, because it is a partner that misses this node's heartbeats.
+    pub(crate) fn needs_stream(&self, now: Instant, to: IpAddr) -> bool {
+        self.partner
+            .as_ref()
+            .is_some_and(|partner| partner.address == to && partner.repeated_echo.needs_stream(now))
     }
 
     pub(crate) fn flushed(&mut self) {

@@ -7,11 +7,12 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::membership::nodes_digest;
 use standin_leases::message::Report;
 use standin_leases::timing::with_drift;
-use standin_leases::{Leases, Plants};
+use standin_leases::{Leases, Plant, Plants};
 
 use super::Parts;
 use super::demotions::Demotions;
 use super::frame::{Header, Sender};
+use super::lost_heartbeats::{RepeatedEcho, ShortMessages};
 use super::pair_rule::{PairRule, Situation, Steps, Times};
 use super::rivals::Rivals;
 use crate::api::config::Fence;
@@ -62,6 +63,10 @@ pub(super) struct Partner {
     sender: Option<Sender>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) demotions: Demotions,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) repeated_echo: RepeatedEcho,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) short_messages: ShortMessages,
 }
 
 /// What tells the partner from other hosts with its node address.
@@ -104,6 +109,8 @@ impl Partner {
             stated_grant: Duration::ZERO,
             sender: None,
             demotions: Demotions::default(),
+            repeated_echo: RepeatedEcho::default(),
+            short_messages: ShortMessages::default(),
         }
     }
 
@@ -231,6 +238,11 @@ impl Partner {
         let (echo, asks) = match datagram::field(fields, TAG).map(<[u8]>::as_chunks) {
             Some(([incarnation, number, ..], flags)) => {
                 let [incarnation, number] = [*incarnation, *number].map(u64::from_le_bytes);
+                let is_heard =
+                    now < leases.apart_at() && !leases.plants().has(Plant::GrantsReplaceHeartbeats);
+                if is_heard && self.repeated_echo.hear(now, number, times) {
+                    leases.hasten_heartbeat(now);
+                }
                 let sent = leases.heartbeat_sent_at(number).filter(|_| incarnation == leases.incarnation());
                 (sent.map(|sent| (number, sent)), flags.first() == Some(&1))
             }

@@ -117,6 +117,9 @@ impl Node {
         };
         let Ok(said) = &Message::decode(message) else { return };
         let (remote, from) = (peer.ip(), self.transport.paths().node_at(peer.ip()));
+        if self.beacons.ignores(cx.now, from, &said.message, self.quorum.leases()) {
+            return;
+        }
         self.changes.record(self.peers.heard_by_udp(cx.now, from));
         self.changes.record(self.transport.path_delivered(cx, from, remote, &self.peers));
         if !self.transport.is_ignored(remote, false, bytes, &self.settings) {
@@ -129,6 +132,9 @@ impl Node {
         let from = self.transport.paths().node_at(remote);
         let Some((message, counter, fields)) = datagram::split(bytes) else { return };
         let (Ok(said), Some(peer)) = (&Message::decode(message), self.peers.get(from)) else { return };
+        if self.beacons.ignores(cx.now, from, &said.message, self.quorum.leases()) {
+            return;
+        }
         let is_stream_only = peer.path.stream_needed(cx.now, self.pace.timing().lease) == Some(true);
         self.changes.record(self.peers.heard_by_stream(cx, self.settings.socket_of(from), misses_udp));
         // While another path carries datagrams, a stream does not make up for those that this one loses.

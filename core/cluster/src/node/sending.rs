@@ -86,7 +86,8 @@ impl Node {
             };
             let is_long =
                 datagram.len() > UNFRAGMENTED_MAX && !self.settings.plants.has(Plant::LongMessagesByUdpOnly);
-            let by_stream = (is_long || must_arrive).then_some(false);
+            let is_missed = self.beacons.needs_stream(cx.now, address);
+            let by_stream = (is_long || must_arrive || is_missed).then_some(false);
             if let Some(misses_udp) = self.stream_needed(cx.now, address).or(by_stream) {
                 self.transport.streams().send_lease(cx, address, misses_udp, datagram.clone());
             }

@@ -82,7 +82,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 85] = [
+const SEQUENCES: [Sequence; 86] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -216,6 +216,7 @@ const SEQUENCES: [Sequence; 85] = [
     sequence(demotions::NAME, |_| 0, demotions::slow_demotion),
     sequence(isolation::NAME, |_| 0, isolation::isolated_standby),
     sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
+    sequence(paths::LONG_DATAGRAMS, |_| 0, paths::lose_long_datagrams),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -275,6 +276,7 @@ pub(super) fn draw_sequences(
     lost_router::draw(&mut script, rng.clone().bits(), &allowed);
     founding::draw(&mut script, rng.clone().bits(), &allowed);
     beacons::draw_never_passed(&mut script, rng.clone().bits(), &allowed);
+    paths::draw_long_datagrams(&mut script, rng.clone().bits(), &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());

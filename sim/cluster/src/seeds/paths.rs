@@ -1,6 +1,12 @@
 //! Sequences that concern heartbeat paths: one of two fails, they are removed and added, or a pair loses them all.
 
+use standin_base::rng::Rng;
+use standin_base::time::Duration;
+
 use super::script::{Script, joined, without};
+
+pub(super) const LONG_DATAGRAMS: &str = "lose-long-datagrams";
+const LONG_DATAGRAMS_STREAM: u64 = 1_884;
 
 impl Script<'_> {
     /// Whether the first files have two addresses for each node.
@@ -52,4 +58,33 @@ pub(super) fn split_pair(it: &mut Script<'_>) {
     let host = it.node();
     it.apart(&[host], |it| it.wait(300, 5_000));
     it.wait(1_000, 3_000);
+}
+
+/// Perhaps adds [`lose_long_datagrams`] to the run of a pair; always if no other sequence is wanted.
+pub(super) fn draw_long_datagrams(it: &mut Script<'_>, seed: u64, wanted: &[&str]) {
+    let mut rng = Rng::new(seed, LONG_DATAGRAMS_STREAM);
+    let applies =
+        wanted.contains(&LONG_DATAGRAMS) && it.nodes.len() == 2 && !it.config().addresses.is_empty();
+    if applies && (wanted.len() == 1 || rng.chance(150_000)) {
+        it.begin(LONG_DATAGRAMS, rng);
+        lose_long_datagrams(it);
+        it.end();
+    }
+}
+
+/// The heartbeats of a pair's host are lost while its grants pass: during a move to it, and then while its partner is drained.
+pub(super) fn lose_long_datagrams(it: &mut Script<'_>) {
+    it.wait(3_000, 5_000);
+    let target = it.node();
+    let other = without(&it.nodes, &[target])[0];
+    let address = it.config().addresses[0].address;
+    it.say(&format!("move {address} {other} on {other}"));
+    it.wait(1_000, 2_000);
+
+    it.say(&format!("move {address} {target} on {other}"));
+    it.now += Duration::from_micros(it.rng.between(1, 1_000));
+    it.during(&format!("datagrams-limit {target} 100"), |it| {
+        it.wait(5_000, 7_000);
+        it.during(&format!("drain {other} force on {other}"), |it| it.wait(5_000, 7_000));
+    });
 }

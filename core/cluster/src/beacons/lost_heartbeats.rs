@@ -1,0 +1,80 @@
+//! A pair's heartbeats can be lost while its shorter messages pass, as behind a filter on the size of datagrams.
+//!
+//! Only the receiver would then count the pair as apart. The sender would see that it is heard, and wait for consent and
+//! assignments that never come. So the sender uses TCP too. If that does not help, the receiver ignores the short messages,
+//! and both see an ordinary cut in one direction.
+
+use standin_base::time::{Duration, Instant};
+use standin_leases::message::Message;
+
+use super::pair_rule::Times;
+
+/// Echoes do not show by which way a heartbeat has come, so the sender tries to do without TCP again after this time.
+const STREAM_FOR: Duration = Duration::from_secs(30);
+
+/// The sender's side: a partner that says it hears this node, but keeps echoing the same heartbeat.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct RepeatedEcho {
+    number: u64,
+    /// When it first repeated that number.
+    since: Option<Instant>,
+    stream_until: Instant,
+}
+
+impl RepeatedEcho {
+    /// Takes in the number that such a partner echoes. Returns whether TCP has just become necessary.
+    pub(super) fn hear(&mut self, now: Instant, number: u64, times: &Times) -> bool {
+        if number != self.number {
+            self.number = number;
+            self.since = None;
+            return false;
+        }
+
+        // This is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
+        let since = *self.since.get_or_insert(now);
+        if now.since(since) < Duration(times.consent.0 / 2) {
+            return false;
+        }
+        let is_new = !self.needs_stream(now);
+        self.stream_until = now + STREAM_FOR;
+        is_new
+    }
+
+    pub(super) fn needs_stream(&self, now: Instant) -> bool {
+        now < self.stream_until
+    }
+}
+
+/// The receiver's side: the messages that have arrived without a break since the partner's last heartbeat.
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct ShortMessages {
+    first: Option<Instant>,
+    last: Instant,
+}
+
+impl ShortMessages {
+    /// Notes a message of the partner, whose heartbeats are at most `timeout` apart. Returns whether to ignore it.
+    pub(super) fn ignores(&mut self, now: Instant, message: &Message, timeout: Duration) -> bool {
+        if matches!(message, Message::Heartbeat { .. }) {
+            self.first = None;
+            return false;
+        }
+
+        // After a silence, a grant may simply be the first message to arrive.
+        if now.since(self.last) >= timeout {
+            self.first = None;
+        }
+        self.last = now;
+        let first = *self.first.get_or_insert(now);
+
+        // These count from any node, since they warn of other holders, report a death, or carry the node list.
+        let always_counts = message.as_death_notice().is_some()
+            || matches!(
+                message,
+                Message::ServedElsewhere { .. } | Message::Nodes { .. } | Message::Kept { .. }
+            );
+        !always_counts && now.since(first) >= timeout
+    }
+}
