@@ -115,7 +115,7 @@ fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
 /// Neither outage ends without a repair, although a short run makes it look like a late retry.
 #[test]
 fn permanent_outages_are_known_defects_without_a_bound() {
-    for name in ["rank-comes-before-weights", "ignored-host-is-no-last-resort"] {
+    for name in ["rank-comes-before-weights", "deaf-holder"] {
         let burst = saved(SCENARIOS, name);
         let last = judgements(&burst).into_iter().rfind(|one| one.finding.harm == Harm::Outage).unwrap();
         let (exception, case) = last.known.unwrap();
