@@ -9,9 +9,6 @@ use standin_leases::message::Message;
 
 use super::pair_rule::Times;
 
-/// Echoes do not show by which way a heartbeat has come, so the sender tries to do without TCP again after this time.
-const STREAM_FOR: Duration = Duration::from_secs(30);
-
 /// The sender's side: a partner that says it hears this node, but keeps echoing the same heartbeat.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -37,7 +34,8 @@ impl RepeatedEcho {
             return false;
         }
         let is_new = !self.needs_stream(now);
-        self.stream_until = now + STREAM_FOR;
+        // Echoes do not show which way a heartbeat has come, so only trying without TCP shows a repair.
+        self.stream_until = now + times.grant.times(2);
         is_new
     }
 
