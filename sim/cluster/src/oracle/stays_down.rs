@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use std::ops::Range;
 
 use standin_base::time::Duration;
+use standin_cluster::Cluster;
+use standin_sim_engine::world::World;
 use standin_sim_engine::world::availability::history::Sighting;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
@@ -57,6 +59,11 @@ pub(crate) fn is_at_rest(record: &Record, client: &[(IpAddr, Vec<Sighting>)], no
         });
         is_steady && !may_return
     })
+}
+
+/// Whether some host could serve that has its own address and its default route.
+pub(crate) fn has_unimpaired_candidate(layout: &Layout, world: &World<Cluster>) -> bool {
+    Ideal(layout).candidate(&Faults::of(layout, world), Trouble::ROUTE | Trouble::WORSE).is_some()
 }
 
 #[derive(Clone, Copy)]

@@ -8,12 +8,13 @@ use std::net::IpAddr;
 use standin_cluster::{ClaimAction, ClaimResult, Cluster};
 use standin_sim_engine::bursts::Exception;
 use standin_sim_engine::world::World;
+use standin_sim_engine::world::firewall::IpProtocol;
 use standin_sim_engine::world::ids::{HostId, Net};
 
 use crate::beacons::Dropped;
 use crate::bursts::burst::Burst;
 use crate::bursts::exceptions;
-use crate::oracle::Finding;
+use crate::oracle::{Finding, has_unimpaired_candidate};
 use crate::settings::Layout;
 use crate::{host, provider, reach};
 
@@ -23,7 +24,7 @@ struct Cause {
 }
 
 /// `docs/simulator/bursts.md` has the whole argument for each limit.
-const CAUSES: [Cause; 4] = [
+const CAUSES: [Cause; 7] = [
     Cause {
         exception: Exception {
             is_defect: false,
@@ -48,6 +49,30 @@ const CAUSES: [Cause; 4] = [
             sentence: "The provider has dropped a claim that it had confirmed, and has answered no call of the holder since.",
         },
         applies: |outage| outage.is_claim_lost_unseen(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: false,
+            name: "serve-last-hides-a-dead-service",
+            sentence: "A holder whose `serve-last` check is down cannot tell that it serves nobody, and the others are impaired.",
+        },
+        applies: |outage| outage.is_dead_service_behind_serve_last(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "lost-route-is-ignored",
+            sentence: "A holder that has lost its default route keeps the address unless another host hears the gateway.",
+        },
+        applies: |outage| outage.is_lost_route_without_a_voucher(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "quorum-needs-udp",
+            sentence: "While UDP is blocked and packets are lost, leases end before TCP has repeated a heartbeat.",
+        },
+        applies: |outage| outage.is_quorum_lost_to_retransmissions(),
     },
     Cause {
         exception: Exception {
@@ -138,6 +163,30 @@ impl Outage<'_> {
         let has_asked_since = last_answered + 1 < calls.len();
         // If it were routed to another host, that one could find out.
         is_confirmed && has_asked_since && provider.routes_to(self.address).is_none()
+    }
+
+    fn is_dead_service_behind_serve_last(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        let stopped = &host::faults(self.world, holder).stopped;
+        let mut checks = self.layout.files[0].checks.iter();
+        checks.any(|check| check.serve_last && stopped.contains(&check.name))
+            && !has_unimpaired_candidate(self.layout, self.world)
+    }
+
+    fn is_lost_route_without_a_voucher(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        self.world.client_served_by(self.address) == Some(holder)
+            && host::faults(self.world, holder).lacks_default_route
+            && self.world.members().all(|host| host == holder || !self.hears_the_gateway(host))
+    }
+
+    fn is_quorum_lost_to_retransmissions(&self) -> bool {
+        let blocks_udp =
+            |host| self.world.firewall(host).is_some_and(|rule| rule.only == Some(IpProtocol::Udp));
+        let loses_packets = |host| self.world.network().weather(Net::Private, host, host).loss_ppm > 0;
+        self.world.members().count() > 2
+            && self.world.members().any(blocks_udp)
+            && self.world.members().any(loses_packets)
     }
 
     fn is_fight_over_a_claim(&self) -> bool {
