@@ -87,7 +87,12 @@ const CAUSES: [Cause; 7] = [
 /// The limit or known defect that has caused the lasting outage of a shrunk triple.
 pub(in crate::bursts) fn explain(burst: &Burst, finding: &Finding) -> Option<Exception> {
     let player = burst.replay();
-    let outage = Outage { layout: player.layout(), world: player.world(), address: finding.address? };
+    let outage = Outage {
+        layout: player.layout(),
+        world: player.world(),
+        address: finding.address?,
+        last_server: finding.holder,
+    };
     if let Some(cause) = CAUSES.iter().find(|cause| (cause.applies)(&outage)) {
         return Some(cause.exception);
     }
@@ -102,6 +107,7 @@ struct Outage<'a> {
     layout: &'a Layout,
     world: &'a World<Cluster>,
     address: IpAddr,
+    last_server: Option<HostId>,
 }
 
 impl Outage<'_> {
@@ -184,9 +190,20 @@ impl Outage<'_> {
         let blocks_udp =
             |host| self.world.firewall(host).is_some_and(|rule| rule.only == Some(IpProtocol::Udp));
         let loses_packets = |host| self.world.network().weather(Net::Private, host, host).loss_ppm > 0;
-        self.world.members().count() > 2
-            && self.world.members().any(blocks_udp)
-            && self.world.members().any(loses_packets)
+        let Some(holder) = self.last_server else { return false };
+        let is_peer = |host: &HostId| {
+            *host != holder
+                && self.world.host(*host).brisk()
+                && self.world.host(*host).kernel.usable(self.layout.address(*host))
+                && self.world.network().open(Net::Private, holder, *host)
+                && self.world.network().open(Net::Private, *host, holder)
+        };
+        let is_lossy_stream = |peer: &HostId| {
+            (blocks_udp(holder) || blocks_udp(*peer)) && (loses_packets(holder) || loses_packets(*peer))
+        };
+
+        let peers = Vec::from_iter(self.world.members().filter(is_peer));
+        self.world.members().count() > 2 && !peers.is_empty() && peers.iter().all(is_lossy_stream)
     }
 
     fn is_fight_over_a_claim(&self) -> bool {
