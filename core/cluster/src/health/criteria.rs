@@ -98,6 +98,10 @@ impl Criteria {
         self.groups.iter().any(Group::has_scores)
     }
 
+    pub(crate) fn has_scores_for(&self, address: IpAddr) -> bool {
+        self.group_of(address).is_some_and(Group::has_scores)
+    }
+
     pub(crate) fn group_of(&self, address: IpAddr) -> Option<&Group> {
         self.groups.get(*self.indices.get(&address)?)
     }

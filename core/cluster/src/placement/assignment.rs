@@ -9,6 +9,7 @@ use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
 use standin_leases::node_list::NodeList;
 
+use super::balance::spare_impaired_nodes;
 use super::handovers::{self, Handovers};
 use super::holdings::Holdings;
 use super::outages::Outages;
@@ -272,6 +273,9 @@ impl Assignment {
         let mut candidates = Candidates::without_delay(offered);
         if self.failback.has_started() {
             self.recent.hold_back(&self.preferences, &mut candidates.ready);
+            if inputs.config.return_home {
+                spare_impaired_nodes(&self.preferences, inputs.criteria, &mut candidates.ready);
+            }
         }
         candidates
     }

@@ -1,6 +1,7 @@
 //! Which node gets which address: each node makes its `offers`, and the leader computes the `assignment` from them.
 
 pub(crate) mod assignment;
+mod balance;
 mod handovers;
 mod holdings;
 mod new_addresses;
