@@ -12,6 +12,7 @@ use standin_leases::ranks::Rank;
 use super::link::Link;
 use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
+use crate::api::config::AddressConfig;
 use crate::changes::Changed;
 use crate::transport::peers::Peers;
 
@@ -74,6 +75,21 @@ impl Beacons {
 
     pub(crate) fn is_on_probation(&self) -> bool {
         self.links.values().any(|link| link.probation.is_running())
+    }
+
+    /// The interface on which an address would lack the default route that this host has had, if it has no better one.
+    /// That needs no peer's word, unlike the verdict that takes addresses from a holder.
+    pub(crate) fn lost_route_for<'c>(&self, config: &'c AddressConfig) -> Option<&'c str> {
+        let has_lost_route = |link: &Link| {
+            link.default_route.may_be_lost()
+                && link.gateway.lacks_default_route()
+                && (config.address.is_ipv4() || link.default_route.has_lost_ipv6_route())
+        };
+        let is_usable = |name: &&String| self.links.get(*name).is_none_or(|link| link.is_up);
+        let mut usable = config.interfaces.iter().filter(is_usable);
+
+        let first = usable.clone().next()?;
+        usable.all(|name| self.links.get(name).is_some_and(has_lost_route)).then_some(first)
     }
 
     /// Makes this node impaired for what peers hold on the links that are on probation.

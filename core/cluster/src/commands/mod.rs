@@ -1,5 +1,6 @@
 //! Operators' commands that wait for something: those forwarded to another node, `drain`, `move`, `force-quorum` and `reload`.
 
+mod delayed_moves;
 mod drain;
 mod force_quorum;
 mod manual_move;
@@ -60,6 +61,9 @@ pub(crate) struct Commands {
     last_move: Instant,
     #[cfg_attr(feature = "serde", serde(default))]
     postponed: Vec<PostponedMove>,
+    /// When this node last saw that each address was moved to another.
+    #[cfg_attr(feature = "serde", serde(default))]
+    moved_elsewhere: BTreeMap<IpAddr, Instant>,
     /// Drains that wait for a standby, with their deadlines.
     #[cfg_attr(feature = "serde", serde(default))]
     drains: Vec<(RequestId, Request, Instant)>,
@@ -80,12 +84,7 @@ impl Commands {
     ) -> Result<(), String> {
         let (to, peer) = peers.by_member(Member(node)).ok_or_else(|| format!("there is no node {node}"))?;
         let id = self.last_id + 1;
-        let timeout = FORWARD_TIMEOUT
-            + if let Command::MoveHere { address } = command {
-                addresses.claim_time(address, settings) + addresses.services().stop_timeout(address)
-            } else {
-                Duration::ZERO
-            };
+        let timeout = forward_timeout(&command, settings, addresses);
         let is_ready = transport.streams().is_ready(to);
         let refuse = |problem: &str| Err(format!("node {node} ({to}) {problem}"));
         if !peer.up {
@@ -173,6 +172,12 @@ impl Commands {
             transport.reply(cx, Requester::Client(client), Err(reason));
         }
     }
+}
+
+/// How long the sender of a command waits for its result.
+pub(crate) fn forward_timeout(command: &Command, settings: &Settings, addresses: &Addresses) -> Duration {
+    let Command::MoveHere { address } = *command else { return FORWARD_TIMEOUT };
+    FORWARD_TIMEOUT + addresses.claim_time(address, settings) + addresses.services().stop_timeout(address)
 }
 
 /// Refuses what this node can already tell is wrong.

@@ -54,10 +54,15 @@ pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>)
 /// Why this node does not offer an address, although it is healthy.
 fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let (view, (details, _)) = (overview.own_view(), overview.own.details());
-    if view.lists.offers.contains(&address) || overview.own.is_movable(address) {
-        return None;
-    }
     let config = overview.addresses.local().configured(address)?;
+    if view.lists.offers.contains(&address) || overview.own.is_movable(address) {
+        // While no peer reaches the gateway, a lost route does not lower the rank.
+        let is_served_elsewhere = overview.peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
+        let interface = overview.beacons.lost_route_for(config).filter(|_| is_served_elsewhere)?;
+        return Some(format!(
+            "{interface} has lost its default route; restore that, or restart the daemon there"
+        ));
+    }
     let no_link =
         || view.without_link(Some(&config.interfaces)).map(|down| format!("no link on {}", down.join(", ")));
     let cut_off = || {
@@ -85,6 +90,9 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         () if details.unannounced.contains(&address) => "its kernel drops the announcements",
         () if overview.host.endpoint.has_failed() => "its `holder-endpoint` does not listen",
         () if overview.beacons.is_on_probation() => "nothing has answered on its link yet",
+        () if overview.health.checks().are_outdated() => {
+            "its checks have not passed since its daemon stalled"
+        }
         () if view.lists.rank(address).is_impaired() => "it has recently failed to acquire it, see its log",
         () => "a check of the address has not run yet",
     };

@@ -19,7 +19,7 @@ use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
 use crate::changes::Changed;
 use crate::commands::reload::Outcome;
-use crate::commands::{OUTCOME_UNKNOWN, check_request, renumbering};
+use crate::commands::{OUTCOME_UNKNOWN, check_request, forward_timeout, renumbering};
 use crate::context::Context;
 use crate::health::checks::FirstRuns;
 use crate::maintenance::pause::Phase;
@@ -115,11 +115,22 @@ impl Node {
                 Requester::Peer(from, id),
                 Err("the request has arrived too late".into()),
             );
+        } else if self.is_overtaken(cx.now, &command, expires) {
+            let reason = "the request was delayed, and another move has replaced it";
+            self.transport.reply(cx, Requester::Peer(from, id), Err(reason.into()));
         } else if self.transport.streams().is_ready(from) {
             self.execute(cx, Requester::Peer(from, id), command);
         } else {
             self.commands.defer(cx.now, from, id, command, expires);
         }
+    }
+
+    /// Whether a command is a move that would undo one which has happened while it was under way.
+    fn is_overtaken(&self, now: Instant, command: &Command, expires: Instant) -> bool {
+        let Command::MoveHere { address } = *command else { return false };
+        let timeout = forward_timeout(command, &self.settings, &self.addresses);
+        let requested = Instant(expires.0.saturating_sub(timeout.0));
+        self.commands.is_move_overtaken(now, address, requested)
     }
 
     /// Carries out a command that concerns this node.
@@ -207,6 +218,8 @@ impl Node {
         member: Member,
         wanted: &Addresses,
     ) {
+        self.commands.record_moves_elsewhere(cx.now, wanted, self.addresses.local());
+
         let reason = format!("a later move to node {by} has replaced this one");
         let is_wanted = |address| wanted.contains(&address);
         self.commands.cancel_postponed_moves(cx, is_wanted, &reason, &mut self.transport);

@@ -221,6 +221,10 @@ impl ClientLink {
         !layout.lacks_gateway && self.ports[host.index()].value.can_probe() && is_unchanged
     }
 
+    pub(crate) fn has_lost_route(&self, host: HostId) -> bool {
+        self.ports[host.index()].value.has_lost_route()
+    }
+
     pub(crate) fn lacks_own_address(&self, host: HostId) -> bool {
         let port = self.ports[host.index()].value;
         port.lacks_own_address || port.lacks_own_ipv6_address

@@ -173,6 +173,7 @@ impl Placement {
             || !Demands::of(seen, file, address).are_met(to, from)
             || seen.requests.moves.iter().enumerate().any(competes)
             || seen.requests.pins.may_be_unpinned(&group, before(asked, MOVE).unwrap_or(Moment::START))
+            || !done && seen.client_link.has_lost_route(to)
             || !done && may_wait_for_claim(world, file, &group)
         {
             return Ok(());
