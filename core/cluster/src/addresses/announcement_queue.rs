@@ -142,6 +142,12 @@ impl AnnouncementQueue {
         );
     }
 
+    /// The addresses whose first round has left after a moment.
+    pub(super) fn begun_after(&self, moment: Instant) -> impl Iterator<Item = IpAddr> {
+        self.addresses()
+            .filter(move |address| self.rounds.get(address).is_some_and(|rounds| rounds.began > moment))
+    }
+
     pub(super) fn stop(&mut self, address: IpAddr) {
         self.unfinished.remove(&address);
         self.unschedule(address);

@@ -395,6 +395,14 @@ impl Addresses {
         self.local.announce(cx, address);
     }
 
+    /// The same for the addresses that were first announced after a moment.
+    pub(crate) fn repeat_announcements_since(&mut self, cx: &Context<'_>, moment: Instant) {
+        let recent: Vec<IpAddr> = self.local.queue().begun_after(moment).collect();
+        for address in recent {
+            self.local.announce(cx, address);
+        }
+    }
+
     #[inline]
     /// The same for all addresses on an interface.
     pub(crate) fn announce_all_on(&mut self, cx: &Context<'_>, interface: &str) {

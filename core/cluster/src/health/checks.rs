@@ -58,6 +58,9 @@ struct Times {
     #[cfg_attr(feature = "serde", serde(default))]
     usual: Duration,
     failure: Option<FailedCheck>,
+    /// The end of the last stall that has kept a run from starting.
+    #[cfg_attr(feature = "serde", serde(default))]
+    stalled: Instant,
 }
 
 /// The run of a new or changed check that precedes a reload.
@@ -228,6 +231,18 @@ impl Checks {
         let changed = check.status != before || check.cannot_run != could_not_run;
         self.schedule(cx);
         changed
+    }
+
+    /// The daemon has stalled until now, so the checks that are overdue may have missed a failure.
+    pub(crate) fn outdate(&mut self, now: Instant) {
+        for check in self.all.iter_mut().filter(|check| check.next_start <= now) {
+            check.times.stalled = now;
+        }
+    }
+
+    /// Whether such a check has neither passed nor gone down since.
+    pub(crate) fn are_outdated(&self) -> bool {
+        self.all.iter().any(|check| check.status.up == Some(true) && check.times.passed < check.times.stalled)
     }
 
     pub(crate) fn statuses(&self) -> impl Iterator<Item = &CheckStatus> {

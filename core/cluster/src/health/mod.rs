@@ -4,7 +4,9 @@ pub(crate) mod checks;
 pub(crate) mod criteria;
 mod roles;
 
-use standin_leases::lists::CheckResults;
+use standin_base::time::Instant;
+use standin_leases::lists::{CheckResults, Lists};
+use standin_leases::ranks::Rank;
 
 use self::checks::{Checks, FirstRuns};
 use self::criteria::Criteria;
@@ -58,7 +60,24 @@ impl HealthChecks {
         end: &CommandEnd,
         output: &str,
     ) -> Changed {
-        Changed::STATE.when(self.checks.finished(cx, name, end, output))
+        let were_outdated = self.checks.are_outdated();
+        let changed = Changed::STATE.when(self.checks.finished(cx, name, end, output));
+        changed.and(Changed::OFFERS.when(were_outdated != self.checks.are_outdated()))
+    }
+
+    /// A stall has ended this node's lease.
+    pub(crate) fn stalled(&mut self, now: Instant) -> Changed {
+        self.checks.outdate(now);
+        Changed::OFFERS.when(self.checks.are_outdated())
+    }
+
+    /// After a stall, makes this node impaired for what peers serve, until its checks have run again. An instant failback
+    /// would otherwise be quicker than a check whose service has failed meanwhile.
+    pub(crate) fn withhold_while_outdated(&self, lists: &mut Lists, peers: &Peers) {
+        if self.checks.are_outdated() {
+            let is_served = |address| peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
+            lists.lower(Rank::Impaired, |_, address| is_served(address));
+        }
     }
 
     /// The results of the checks that addresses name.

@@ -160,6 +160,9 @@ impl Node {
         }
         if self.quorum.leases().lease_end().is_some_and(|end| end <= cx.now) {
             self.changes.record(self.pace.lease_lapsed(cx, cx.now.since(due)));
+            if self.pace.last_stall().is_some_and(|stall| stall.ended == cx.now.0) {
+                self.changes.record(self.health.stalled(cx.now));
+            }
             self.moves_lapsed(cx);
         }
         self.transport.clear_tunneled();

@@ -4,6 +4,7 @@ use alloc::collections::BTreeSet;
 use core::net::IpAddr;
 
 use standin_base::sorted::difference;
+use standin_base::time::Duration;
 use standin_leases::lists::{Addresses, Lists};
 use standin_leases::message::Report;
 use standin_leases::{Member, Plant};
@@ -15,6 +16,9 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::transport::peer_updates::Silence;
 use crate::transport::peers::is_served;
+
+/// After so long without an acknowledgement, TCP retransmits only every few seconds.
+const TCP_BACKS_OFF_AFTER: Duration = Duration::from_secs(2);
 
 impl Node {
     /// Follows the list of nodes, if the membership uses another than before.
@@ -52,6 +56,19 @@ impl Node {
         }
     }
 
+    /// A port that fails for less than a lease causes no failover, but clients may have missed an address's first announcements.
+    fn announce_after_silence(&mut self, cx: &Context<'_>, at: IpAddr) {
+        let is_overdue = |heard| cx.now.since(heard) > self.pace.timing().heartbeat.times(2);
+        if !self.peers.get(at).is_some_and(|peer| peer.up && peer.heard.is_some_and(is_overdue)) {
+            return;
+        }
+
+        let last_heard = self.peers.iter().filter_map(|(_, peer)| peer.heard).max();
+        if let Some(last_heard) = last_heard.filter(|heard| is_overdue(*heard)) {
+            self.addresses.repeat_announcements_since(cx, last_heard);
+        }
+    }
+
     /// Takes in a peer's heartbeat that names this node's list. Returns the addresses that an operator has just moved there.
     pub(super) fn heartbeat_received(
         &mut self,
@@ -61,8 +78,10 @@ impl Node {
         report: &Report,
         fields: &[u8],
     ) -> Addresses {
+        self.announce_after_silence(cx, at);
         let Some(peer) = self.peers.get(at) else { return Addresses::new() };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
+        let sent_before = peer.sent;
         let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
         let Some((peer, update, changed)) = self.peers.accept_heartbeat(cx.now, at, number, report, fields)
         else {
@@ -75,6 +94,7 @@ impl Node {
             self.addresses
                 .peer_may_have_served(Some(at), update.lists_before.as_ref().unwrap_or(&peer.lists));
         }
+        let silence = Duration(peer.sent.saturating_sub(sent_before));
         let (member, node, state) = (peer.member, peer.member.0, peer.state);
         let lists = update.lists_before.map(|before| (before, peer.lists.clone()));
         self.peers.watch_for_loss(at, report, &self.settings, self.quorum.leases(), self.quorum.membership());
@@ -83,6 +103,10 @@ impl Node {
             self.addresses.reclaim_clients(cx, member, &self.quorum);
         }
         if update.is_first && !self.settings.plants.has(Plant::HalfOpenStreamIsKept) {
+            self.transport.peer_appeared(cx, at);
+        }
+        // Only a stall of this node hides such a silence. The peer may have dropped the stream, while TCP here has backed off.
+        if update.was_up && !update.restarted && silence > TCP_BACKS_OFF_AFTER + self.pace.timing().grant() {
             self.transport.peer_appeared(cx, at);
         }
         if update.restarted && !self.settings.plants.has(Plant::HalfOpenStreamIsKept) {
@@ -172,6 +196,7 @@ impl Node {
         }
         self.beacons.holders_changed();
         self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
+        self.changes.record(Changed::OFFERS.when(self.health.checks().are_outdated()));
         self.addresses.peer_service_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
         for address in difference(&before.holds, &after.holds) {
             self.addresses.watch_claim(cx.now, *address);

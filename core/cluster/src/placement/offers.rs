@@ -259,6 +259,7 @@ impl OwnReport {
         self.kept = maintenance
             .keep_despite_checks(&mut lists, settings, quorum, addresses, shutdown)
             .then(|| quorum.leases().changes());
+        health.withhold_while_outdated(&mut lists, peers);
         beacons.withhold(&mut lists);
         beacons.withhold_on_probation(&mut lists, addresses.local(), peers);
         addresses.withhold_unreachable(&mut lists, settings);

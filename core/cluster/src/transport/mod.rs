@@ -172,7 +172,8 @@ impl Transport {
         self.streams.peer_returned(now, peer);
     }
 
-    /// A peer's daemon has been heard for the first time. An older link may be open on this side only, and TCP may have
+    /// A peer's daemon has been heard for the first time, or after a silence that this node has missed.
+    /// An older link may be open on this side only, and TCP may have
     /// backed off so far that writing would not find that out for minutes.
     #[inline]
     pub(crate) fn peer_appeared(&mut self, cx: &mut Context<'_>, peer: IpAddr) {

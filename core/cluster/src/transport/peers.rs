@@ -53,7 +53,7 @@ pub(crate) struct Peer {
     /// The incarnation and number of the newest.
     newest: (u64, u64),
     /// When it was sent, by the sender's clock.
-    pub(super) sent: u64,
+    pub(crate) sent: u64,
     /// When the first late heartbeat arrived since the peer went down.
     late_since: Option<Instant>,
     pub(crate) leased: bool,
