@@ -122,11 +122,12 @@ impl<M: Machine> World<M> {
         Some((&there.process.as_ref()?.machine, &mut there.attachment))
     }
 
-    /// A host tells its neighbours on an interface that it has an address.
+    /// A host tells its neighbours on an interface that it has an address, unless its packet fence drops that.
     #[doc(hidden, alias = "internal")]
     pub fn announce(&mut self, host: HostId, interface: &str, address: IpAddr) {
         let on = self.host(host).kernel.interface(interface);
-        if on.is_some_and(|interface| interface.net == Net::Public && interface.is_up()) {
+        let has_link = on.is_some_and(|interface| interface.net == Net::Public && interface.is_up());
+        if has_link && !self.host(host).drops_packets_of(address) {
             self.prober_hears(host, address);
             if let Some(model) = self.model.clone() {
                 model.announced(self, host, address);

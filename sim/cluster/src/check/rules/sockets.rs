@@ -31,6 +31,9 @@ const REACTION: Duration = Duration::from_millis(500);
 /// The time in which two daemons connect again.
 const REDIAL: Duration = Duration::from_secs(4);
 
+/// On a calm network, a heartbeat can overtake those that were sent up to this long before it.
+const OVERTAKING: Duration = Duration::from_millis(1);
+
 /// The sockets that a host has for an address.
 #[derive(Clone, Copy, Debug)]
 struct Tenure {
@@ -215,7 +218,9 @@ impl Sockets {
         self.taken(address, host);
         // Heartbeats report an address with an unverified claim as coming, and only count its arrival.
         if host::active_config(world, host).addresses.iter().any(|one| one.claim.is_some()) {
-            self.last_lists(host).coming.iter().for_each(|address| self.taken(*address, host));
+            for address in self.seen_as_coming(host, now) {
+                self.taken(address, host);
+            }
         }
         for (_, other) in self.tenures.range_mut(on_any_host(address)) {
             other.successor = other.successor.or(other.released.map(|_| (host, now)));
@@ -226,6 +231,14 @@ impl Sockets {
     /// A host has had an address, or may have, so the others may destroy their sockets.
     fn taken(&mut self, address: IpAddr, host: HostId) {
         self.tenures.range_mut(on_any_host(address)).for_each(|((_, at), it)| it.may_end |= *at != host);
+    }
+
+    /// The addresses that a peer may last have seen coming to a host, when that host's next heartbeat arrives.
+    fn seen_as_coming(&self, host: HostId, now: Moment) -> Vec<IpAddr> {
+        let sent = self.offered.get(&host).into_iter().flatten();
+        sent.filter(|(_, replaced)| *replaced == Moment::NEVER || now.since(*replaced) < OVERTAKING)
+            .flat_map(|(lists, _)| lists.coming.iter().copied())
+            .collect()
     }
 
     fn last_lists(&self, host: HostId) -> Arc<Lists> {
