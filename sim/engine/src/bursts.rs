@@ -38,10 +38,16 @@ pub struct Report {
 }
 
 impl Report {
-    /// The first finding that matches no exception.
+    /// The first finding that fails the run.
     #[must_use]
     pub fn failure(&self) -> Option<&Shrunk> {
-        self.findings.iter().find(|finding| finding.exception.is_none())
+        self.findings.iter().find(|finding| finding.fails())
+    }
+
+    /// Whether the run's only harm is a short delay.
+    #[must_use]
+    pub fn is_delay(&self) -> bool {
+        !self.findings.is_empty() && self.findings.iter().all(|finding| finding.is_delay)
     }
 }
 
@@ -56,6 +62,16 @@ pub struct Shrunk {
     pub scenario: String,
     /// Why it does not fail its run.
     pub exception: Option<Exception>,
+    /// It is a short delay, which is counted and needs no exception.
+    pub is_delay: bool,
+}
+
+impl Shrunk {
+    /// Whether it fails its run.
+    #[must_use]
+    pub const fn fails(&self) -> bool {
+        self.exception.is_none() && !self.is_delay
+    }
 }
 
 /// A harm that is known.

@@ -194,6 +194,7 @@ fn the_shards_of_a_campaign_of_0_8_0_are_merged() {
     for part in ["6df0258386544592", "40 passed", "divided-pair", "pair-without-beacons"] {
         assert!(report.contains(part), "no {part:?} in\n{report}");
     }
+    assert!(!report.contains("delays"), "0.8.0 did not count them:\n{report}");
 }
 
 /// Such a scenario may reach either kit, depending on its header and its directory.

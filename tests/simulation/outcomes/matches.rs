@@ -1,4 +1,5 @@
 //! The gate's sample of bursts and pairs passes, and `matches.txt` has each of its runs that needs an exception.
+//! No more of them are delays than with 0.8.0.
 //!
 //! An exception also hides a new defect with the same faults. Counts would not show that, since other runs may have stopped
 //! matching. `cargo xtask outcomes --bursts` runs this test.
@@ -8,7 +9,7 @@ use std::sync::Mutex;
 use std::{env, fs};
 
 use standin_sim_cluster::bursts::BURSTS;
-use standin_sim_engine::bursts::Series;
+use standin_sim_engine::bursts::{Series, Shrunk};
 use standin_sim_engine::plan::Overrides;
 
 use super::parallel;
@@ -17,6 +18,8 @@ const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/outcomes/matches.txt");
 const HEADER: &str = "# The runs of the gate's sample that match an exception, and why each was accepted. \
                       `cargo xtask outcomes --bursts --record` writes this file.\n";
 const SAMPLE: u64 = 1_500;
+/// How many runs of the sample were delays with 0.8.0. Recording does not change this, and nobody may raise it.
+const DELAYS_MAX: usize = 0;
 const SERIES: [(&str, Series); 2] = [("burst", Series::Random), ("pair", Series::Pairs)];
 
 /// The series, the run's number, and the name of the exception.
@@ -51,29 +54,62 @@ fn format(all: &BTreeMap<Match, String>) -> String {
     HEADER.to_owned() + &String::from_iter(all.iter().map(line))
 }
 
-/// Runs the sample. Returns its matches, each with the scenario that shows it.
-fn run_sample() -> BTreeMap<Match, String> {
+/// The runs of the sample that have findings, each with the scenario that shows it.
+#[derive(Default)]
+struct Sample {
+    matches: BTreeMap<Match, String>,
+    delays: Vec<String>,
+}
+
+fn run_sample() -> Sample {
     let runs = Vec::from_iter(
         SERIES.into_iter().flat_map(|series| (1..=SAMPLE).map(move |number| (series, number))),
     );
-    let found = Mutex::new(BTreeMap::new());
+    let sample = Mutex::new(Sample::default());
     parallel::for_each(&runs, |&((name, series), number)| {
-        for finding in
-            (BURSTS.run)(series, number, &Overrides::default()).expect("nothing is planted").findings
-        {
-            let scenario = format!("# {name} {number}: {}\n{}", finding.verdict.what(), finding.scenario);
-            let exception = finding.exception.unwrap_or_else(|| panic!("no exception matches:\n{scenario}"));
-            found.lock().unwrap().insert((name.to_owned(), number, exception.name.to_owned()), scenario);
+        let report = (BURSTS.run)(series, number, &Overrides::default()).expect("nothing is planted");
+        let describe =
+            |finding: &Shrunk| format!("# {name} {number}: {}\n{}", finding.verdict.what(), finding.scenario);
+        if let Some(failure) = report.failure() {
+            panic!("no exception matches:\n{}", describe(failure));
+        }
+
+        let mut sample = sample.lock().unwrap();
+        if let Some(delay) = report.findings.iter().find(|finding| finding.is_delay) {
+            sample.delays.push(describe(delay));
+        }
+        for finding in &report.findings {
+            if let Some(exception) = finding.exception {
+                sample
+                    .matches
+                    .insert((name.to_owned(), number, exception.name.to_owned()), describe(finding));
+            }
         }
     });
-    found.into_inner().unwrap()
+    sample.into_inner().unwrap()
+}
+
+fn check_delays(delays: &[String]) {
+    let excess = delays.len().saturating_sub(DELAYS_MAX);
+    assert_eq!(excess, 0, "more runs are delayed than with 0.8.0:\n{}", delays.join("\n"));
+}
+
+#[test]
+#[should_panic(expected = "more runs are delayed")]
+fn one_more_delay_fails_the_gate() {
+    check_delays(&vec![String::new(); DELAYS_MAX + 1]);
 }
 
 #[test]
 fn the_sample_of_bursts_and_pairs_matches_what_is_recorded() {
     let text = fs::read_to_string(PATH).unwrap_or_else(|error| panic!("{PATH}: {error}"));
     let mut recorded = parse(&text).unwrap_or_else(|error| panic!("{PATH}:{error}"));
-    let mut new = run_sample();
+    let Sample { matches: mut new, delays } = run_sample();
+
+    // This precedes the recording, so that no reason can accept more.
+    println!("{} delays, against {DELAYS_MAX} with 0.8.0", delays.len());
+    check_delays(&delays);
+
     let gone = recorded.extract_if(.., |known, _| !new.contains_key(known)).count();
     new.retain(|found, _| !recorded.contains_key(found));
     for ((.., name), scenario) in &new {

@@ -35,7 +35,7 @@ pub(super) const CONDITIONS: &[Condition] = &[
     ("socket-superseded", |_, finding| finding.evidence.contains(Evidence::SUPERSEDED)),
     ("assigned-elsewhere", |_, finding| finding.evidence.contains(Evidence::ASSIGNED)),
     ("slightly-slow-move", |_, finding| finding.evidence.contains(Evidence::SLIGHTLY_SLOW)),
-    ("holder-returned", |_, finding| finding.evidence.contains(Evidence::HOLDER_RETURNED)),
+    ("runs-unknown", |_, finding| finding.evidence.contains(Evidence::RUNS_UNKNOWN)),
     // Units and `prefer` belong to the first address.
     ("second-address", |burst, finding| {
         !burst.sets("groups") && finding.address != Some([10, 1, 0, 10].into())

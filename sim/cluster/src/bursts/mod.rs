@@ -1,10 +1,11 @@
 //! Short runs that only the oracle judges: random bursts of faults, and every pair and triple of faults.
 //!
-//! All take their faults from `table`. Each finding is shrunk, and then either fails or matches one of the `exceptions`.
+//! All take their faults from `table`. Each finding is shrunk, and fails unless it is one of the `delays` or `exceptions`.
 //! Before that, `unrepaired` looks for the harm that repairs have hidden.
 //! `explanations` judges the history after each single fault. `stage` tries the same faults on a user's cluster.
 
 mod burst;
+mod delays;
 mod exceptions;
 mod exceptions_file;
 mod explanations;
@@ -64,7 +65,7 @@ fn run(series: Series, number: u64, overrides: &Overrides) -> Result<Report, Wro
         return Ok(triple_report(&burst, &findings));
     }
     Ok(match unrepaired::whole_harm(&burst, &findings) {
-        Ok(harms) => report(&burst, &harms),
+        Ok(harms) => report(&burst, &findings, &harms),
         Err(crash) => crash_report(&burst, *crash),
     })
 }
@@ -100,12 +101,21 @@ fn triple_report(burst: &Burst, findings: &[Finding]) -> Report {
     Report { scenario: burst.scenario(first_failure), findings: all }
 }
 
-fn report(burst: &Burst, harms: &[Harmed]) -> Report {
+fn report(burst: &Burst, findings: &[Finding], harms: &[Harmed]) -> Report {
     let mut shrinker = Shrinker::default();
     let mut first_failure = None;
     let mut all = Vec::new();
+    // This comes first, so that the number of delays does not depend on the list of exceptions.
+    let is_delay = harms.iter().all(|harmed| delays::is_slightly_late(&harmed.finding))
+        && delays::is_delay(burst, findings);
     for Harmed { burst: run, finding: original } in harms {
         let (smaller, finding) = shrinker.shrink(run, original);
+        if is_delay {
+            let verdict = Verdict::Broken(finding.harm.violation(finding.what.clone()));
+            all.push(Shrunk { is_delay, ..shrunk(&smaller, verdict, Some(&finding)) });
+            continue;
+        }
+
         let Judgement { known, burst: smaller, finding } = exceptions::judge(original, smaller, finding);
         let exception = known.map(|(exception, _)| exception);
         // The burst's own scenario does not show what only a rerun has found.
@@ -122,5 +132,5 @@ fn shrunk(burst: &Burst, verdict: Verdict, finding: Option<&Finding>) -> Shrunk 
     let harm = finding.map(|finding| finding.harm);
     let holder = finding.and_then(|finding| finding.holder);
     let faults = burst.faults.iter().map(|fault| exceptions::describe(fault, holder)).collect();
-    Shrunk { verdict, faults, scenario: burst.scenario(harm), exception: None }
+    Shrunk { verdict, faults, scenario: burst.scenario(harm), exception: None, is_delay: false }
 }

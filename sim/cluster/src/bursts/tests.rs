@@ -10,12 +10,13 @@ use standin_sim_engine::world::fault::Target;
 use standin_sim_engine::world::ids::HostId;
 
 use super::burst::{Burst, Fault, settled_at, steps};
+use super::delays::is_delay;
 use super::exceptions::{self, Entry, Judgement};
 use super::exceptions_file;
 use super::shrink::Shrinker;
 use super::table;
 use crate::ClusterKit;
-use crate::oracle::{Finding, Harm};
+use crate::oracle::{Evidence, Finding, Harm};
 
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/bursts/exceptions");
 const ACCEPTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/oracle/accepted");
@@ -97,11 +98,7 @@ fn the_rules_accept_their_scenarios() {
 
 #[test]
 fn a_harm_that_a_repair_has_cut_short_is_matched_with_its_whole_length() {
-    // A host that is impaired gets nothing from a `serve-last` holder, so its repair is all that ends this outage.
-    let burst = burst_of(
-        "nodes 2; set vips 1; set prefer 10.1.0.10@n0; set checks web every=200ms down-after=1 up-after=1 if-down=serve-last\n\
-         at 4s look\nat 8s address-del n1 198.18.0.2\nat 9s service-stop n0 web\nat 14s readdress n1\nend 16s\n",
-    );
+    let burst = outage_until("14s");
     let finding = burst.run().unwrap().into_iter().find(|finding| finding.harm == Harm::Outage).unwrap();
     let text = "limit a\ntext A.\nwhy B.\ncase a\ncluster any\nfaults service\nharm outage 8s";
     let case = &exceptions_file::parse(text).unwrap()[0].cases[0];
@@ -121,6 +118,55 @@ fn permanent_outages_are_known_defects_without_a_bound() {
         let (exception, case) = last.known.unwrap();
         assert!(exception.is_defect && case.harms.contains(&(Harm::Outage, None)), "{}", case.name);
     }
+}
+
+/// The standby is impaired, and so gets nothing from a `serve-last` holder until its repair.
+fn outage_until(repair: &str) -> Burst {
+    burst_of(&format!(
+        "nodes 2; set vips 1; set prefer 10.1.0.10@n0; set checks web every=200ms down-after=1 up-after=1 if-down=serve-last\n\
+         at 4s look\nat 8s address-del n1 198.18.0.2\nat 9s service-stop n0 web\nat {repair} readdress n1\nend 16s\n"
+    ))
+}
+
+#[test]
+fn an_outage_that_only_a_repair_has_kept_short_is_no_delay() {
+    let burst = outage_until("12.5s");
+    let findings = burst.run().unwrap();
+    let is_short =
+        |finding: &Finding| finding.harm == Harm::Outage && finding.missed_by < Duration::from_secs(1);
+    assert!(!findings.is_empty() && findings.iter().all(is_short), "{findings:#?}");
+
+    assert!(!is_delay(&burst, &findings));
+}
+
+#[test]
+fn a_delay_is_the_only_finding_and_misses_its_budget_by_less_than_a_second() {
+    // Its holder returns just as its lease ends.
+    let burst = burst_of(
+        "nodes 3; seed 77600189; set vips 1; set networks 1; set fence guard; set units 10.1.0.10 db.service; set hooks all\n\
+         set prefer 10.1.0.10@n1; set return-home true; set return-home-after 0s\n\
+         at 4s look\nat 8.127s cable-pull n1 public\nat 8.721388s cable-plug n1 public\nend 12s\n",
+    );
+    // The finding is made up, so that the test outlives this delay.
+    let other = outage_until("12.5s").run().unwrap().remove(0);
+    let start = burst.faults[0].begin;
+    let end = start + Duration::from_millis(800);
+    let late = Finding { time: start..end, over: end, missed_by: Duration::from_millis(999), ..other };
+
+    assert!(is_delay(&burst, std::slice::from_ref(&late)));
+    assert!(!is_delay(&burst, &[Finding { missed_by: Duration::from_secs(1), ..late.clone() }]));
+    assert!(!is_delay(&burst, &[Finding { harm: Harm::Reset, ..late.clone() }, late]));
+    assert!(!is_delay(&burst, &[]));
+}
+
+#[test]
+fn a_shared_failure_is_excused_only_while_the_runs_are_unknown() {
+    let burst = saved(SCENARIOS, "pair-apart-shares-a-failure");
+    let Judgement { known, finding, burst } =
+        judgements(&burst).into_iter().find(|one| one.finding.harm == Harm::Shared).unwrap();
+    let (_, case) = known.unwrap();
+
+    assert!(!case.matches(&burst, &Finding { evidence: Evidence::empty(), ..finding }));
 }
 
 #[test]

@@ -113,6 +113,8 @@ pub(crate) struct Finding {
     pub(crate) evident: Moment,
     /// When its harm ends. An outage can be several findings, since each fault or repair starts its clock again.
     pub(crate) over: Moment,
+    /// By how much an outage has exceeded its budget.
+    pub(crate) missed_by: Duration,
     /// The host that had served last when it began.
     pub(crate) holder: Option<HostId>,
     pub(crate) evidence: Evidence,
@@ -133,8 +135,8 @@ bitflags::bitflags! {
         const ASSIGNED = 1 << 2;
         /// A planned move is wrong only in its downtime, and that is at most 0.2 s.
         const SLIGHTLY_SLOW = 1 << 3;
-        /// The holder whose fault has begun an outage was repaired before its end.
-        const HOLDER_RETURNED = 1 << 4;
+        /// While a shared failure began, a daemon had just started, or the results of checks could not travel.
+        const RUNS_UNKNOWN = 1 << 4;
     }
 }
 

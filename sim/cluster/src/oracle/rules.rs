@@ -50,6 +50,7 @@ pub(crate) fn judge(record: &Record, client: &[(IpAddr, Vec<Sighting>)], end: Mo
             time: at..at,
             evident: at,
             over: at,
+            missed_by: Duration::ZERO,
             holder: None,
             evidence: Evidence::empty(),
             what,
@@ -151,12 +152,12 @@ impl<'r> Case<'r> {
                         "gives the client {client} no answer {}, although {host} could serve it within {budget}",
                         describe(&time)
                     );
-                    let is_sound = |host, at| self.ideal.is_sound(&self.actual.during(at..at), host);
-                    let has_returned =
-                        holder.is_some_and(|host| !is_sound(host, time.start) && is_sound(host, time.end));
-                    let mut finding = Finding { over: outage.end, ..self.finding(Harm::Outage, time, &what) };
-                    finding.evidence.set(Evidence::HOLDER_RETURNED, has_returned);
-                    findings.push(finding);
+                    let missed_by = length(&time) - budget;
+                    findings.push(Finding {
+                        over: outage.end,
+                        missed_by,
+                        ..self.finding(Harm::Outage, time, &what)
+                    });
                 }
             }
         }
@@ -267,6 +268,7 @@ impl<'r> Case<'r> {
             address: Some(address),
             evident: time.end,
             over: time.end,
+            missed_by: Duration::ZERO,
             time,
             holder: last.and_then(|(_, host)| *host),
             evidence: Evidence::empty(),

@@ -13,10 +13,11 @@ use standin_sim_engine::world::time::Moment;
 use super::faults::Trouble;
 use super::ideal::{AT_ONCE, UNFIT};
 use super::moves::{Departure, departures};
-use super::policy::{START_UP, is_starting};
+use super::policy::{REPAIR, START_UP, is_starting};
+use super::record::RECOVERY;
 use super::rules::Case;
-use super::timeline::{before, spans};
-use super::{Finding, Harm};
+use super::timeline::{before, length, spans};
+use super::{Evidence, Finding, Harm};
 
 /// What else takes an address from its holder.
 const OTHER_REASONS: Trouble =
@@ -44,10 +45,29 @@ impl Case<'_> {
                 "moves from {holder} to {successor} at {}s, although check {} has failed on both together",
                 gap.end, check.name
             );
-            Some(Finding { evident: gap.end, ..self.finding(Harm::Shared, gap.start..gap.start, &what) })
+            let mut finding =
+                Finding { evident: gap.end, ..self.finding(Harm::Shared, gap.start..gap.start, &what) };
+            finding.evidence.set(Evidence::RUNS_UNKNOWN, self.are_runs_unknown(departure, check));
+            Some(finding)
         };
         let places = self.record.places.get(&self.needs.address).into_iter().flatten().copied();
         departures(&spans(places, self.end), self.end).iter().filter_map(finding).collect()
+    }
+
+    /// Whether a leader may have been unable to follow a check's runs, from the last that passed until the move.
+    fn are_runs_unknown(&self, departure: &Departure, check: &CheckConfig) -> bool {
+        let Departure { holder, successor, ref gap } = *departure;
+        let hosts = successor.into_iter().chain([holder]);
+        let failures = hosts.filter_map(|host| self.last_failure(host, check, gap.end));
+        let first = failures.map(|failure| failure.start).min().unwrap_or(gap.start);
+        let last_passed = before(first, check.every);
+
+        // TCP backs off, and may stay silent for as long again.
+        let interruptions = self.actual.times_with(gap.end, |faults| {
+            !faults.cuts.is_empty() || faults.any_has(Trouble::NO_TCP | Trouble::LOSS)
+        });
+        interruptions.iter().any(|time| time.end + length(time).min(RECOVERY) + REPAIR >= last_passed)
+            || self.actual.during(last_passed..gap.end).any_has(Trouble::STARTING)
     }
 
     /// One of the checks that are down on the holder, if the successor shares the failure of each throughout a time.

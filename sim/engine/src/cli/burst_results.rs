@@ -24,7 +24,13 @@ pub(super) struct BurstResult {
     status: u8,
     hash: String,
     exceptions: BTreeMap<String, Matches>,
-    /// One for each finding that matches no exception.
+    /// How many runs have passed with a short delay. Releases up to 0.8.0 did not count them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    delays: Option<u64>,
+    /// The numbers of those runs.
+    #[serde(default)]
+    delayed: Vec<u64>,
+    /// One for each finding that fails its run.
     failures: Vec<BurstFailure>,
     #[serde(skip_serializing_if = "Option::is_none")]
     merge: Option<RunHashes>,
@@ -69,6 +75,7 @@ impl BurstTally {
             options: json!({ "plant": plant }),
             from,
             hash: format!("{:016x}", hash.get()),
+            delays: Some(0),
             merge: is_shard.then(RunHashes::default),
             ..BurstResult::default()
         };
@@ -85,10 +92,14 @@ impl BurstTally {
         }
         result.seeds += 1;
         result.passed += u64::from(report.failure().is_none());
+        if report.is_delay() {
+            result.delayed.push(seed);
+            result.delays = Some(result.delayed.len() as u64);
+        }
         for exception in BTreeSet::from_iter(report.findings.iter().filter_map(|finding| finding.exception)) {
             result.count(exception.name, Matches { is_defect: exception.is_defect, seeds: 1, first: seed });
         }
-        for finding in report.findings.iter().filter(|finding| finding.exception.is_none()) {
+        for finding in report.findings.iter().filter(|finding| finding.fails()) {
             let mut faults = finding.faults.clone();
             faults.sort();
             let status = finding.verdict.exit_status();
@@ -156,6 +167,8 @@ impl Results for BurstResult {
             all.seeds += later.seeds;
             all.passed += later.passed;
             later.exceptions.iter().for_each(|(name, matches)| all.count(name, *matches));
+            all.delays = all.delays.zip(later.delays).map(|(sum, more)| sum.saturating_add(more));
+            all.delayed.extend_from_slice(&later.delayed);
             all.failures.extend_from_slice(&later.failures);
         }
         // A listed failure fails the campaign, whatever status a damaged file gives it.
@@ -181,6 +194,11 @@ pub(super) fn report(
             });
             text +=
                 &section(paint, &format!("runs with {}s", kind(is_defect)), &facts(&Vec::from_iter(rows)));
+        }
+        if let Some(delays) = result.delays {
+            let first = result.delayed.first().map_or_default(|seed| format!("  first: {seed}"));
+            let row = ("delays", format!("{:>6}{first}", grouped(delays)));
+            text += &section(paint, "runs with only a short delay", &facts(&[row]));
         }
         let members =
             result.failures.iter().map(|BurstFailure { seed, signature, again, shrunk, .. }| Member {

@@ -107,6 +107,9 @@ impl Request<'_> {
             indented(&report.scenario, 2)
         );
         for finding in &report.findings {
+            if finding.is_delay {
+                text += &section(paint, "delay", &paragraph(finding.verdict.what()));
+            }
             if let Some(Exception { is_defect, name, sentence }) = finding.exception {
                 let body = paragraph(finding.verdict.what()) + &paragraph(sentence);
                 text += &section(paint, &format!("{} {name}", kind(is_defect)), &body);
@@ -127,6 +130,7 @@ impl Request<'_> {
             None if report.findings.is_empty() => {
                 format!("\n{}  clients got what an ideal cluster gives\n", paint.good("PASSED"))
             }
+            None if report.is_delay() => format!("\n{}  with a short delay\n", paint.caution("PASSED")),
             None => format!("\n{}  with known harm\n", paint.caution("PASSED")),
         };
         text + &format!("\nrun again: {}\n", self.again(number))

@@ -20,6 +20,7 @@ fn made_up(series: Series, number: u64) -> Report {
         faults: faults.iter().map(|&fault| fault.to_owned()).collect(),
         scenario: format!("shrunk {number}\n"),
         exception: exception.map(|(is_defect, name)| Exception { is_defect, name, sentence: "" }),
+        is_delay: false,
     };
     let findings = [
         (2, finding(&["port"], Some((false, "a-limit")))),
@@ -29,6 +30,8 @@ fn made_up(series: Series, number: u64) -> Report {
         (14, finding(&["power", "stall"], None)),
         (9, finding(&["stall", "power"], None)),
         (10, finding(&["route"], None)),
+        (11, Shrunk { is_delay: true, ..finding(&["cable"], None) }),
+        (25, Shrunk { is_delay: true, ..finding(&["cable"], None) }),
     ];
     let findings = findings.into_iter().filter(|(nth, _)| number.is_multiple_of(*nth));
     Report {
@@ -108,6 +111,9 @@ runs with accepted limits
 
 runs with known defects
   a-defect         2  first: 13
+
+runs with only a short delay
+  delays           2  first: 11
 
 FAILED  safety: split, shrunk to: power, stall
   7 pairs: 7 9 14 18 21 ...
