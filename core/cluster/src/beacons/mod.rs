@@ -19,7 +19,6 @@ mod last_held;
 mod link;
 mod link_reports;
 mod lost_heartbeats;
-mod pair_group;
 pub(crate) mod pair_rule;
 mod pair_slot;
 mod pairing;
@@ -325,8 +324,7 @@ impl Beacons {
         }
         if let Some(partner) = &mut self.partner {
             let has_carrier = |name| working.contains_key(name);
-            let lists = parts.peers.get(partner.address).filter(|peer| peer.up).map(|peer| &*peer.lists);
-            partner.rule.follow_carriers(now, lists, |address| {
+            partner.rule.follow_carriers(|address| {
                 parts.local.configured(address).is_some_and(|it| !it.interfaces.iter().any(has_carrier))
             });
         }

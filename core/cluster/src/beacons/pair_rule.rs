@@ -20,7 +20,6 @@ use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 
 use super::frame::{Fitness, Mark};
-use super::pair_group::{Group, left_to_partner_until, own_fitness, partner_is_better_until};
 use super::pair_slot::{Conflict, LinkState, Slot};
 
 /// The notice at `timing = "normal"` and longer ones.
@@ -88,6 +87,17 @@ pub struct Heard {
     pub grant: Duration,
     /// The partner receives this node's beacons.
     pub is_mutual: bool,
+}
+
+type Group = Vec<(IpAddr, Slot)>;
+
+/// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
+fn partner_is_better_until(group: &Group, own: Fitness) -> Instant {
+    let until = |(_, slot): &(IpAddr, Slot)| {
+        if slot.partner_fitness > own { slot.partner_stands_by_until } else { Instant::START }
+    };
+    let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
+    on_each_link.or_else(|| group.iter().map(until).max()).unwrap_or(Instant::START)
 }
 
 /// One node's state.
@@ -169,18 +179,10 @@ impl PairRule {
         self.has_listened = false;
     }
 
-    /// Follows for which addresses no interface has a carrier. `partner` has the partner's lists, if its heartbeats arrive.
-    pub(super) fn follow_carriers(
-        &mut self,
-        now: Instant,
-        partner: Option<&Lists>,
-        lacks_carrier: impl Fn(IpAddr) -> bool,
-    ) {
+    /// Follows for which addresses no interface has a carrier.
+    pub(super) fn follow_carriers(&mut self, lacks_carrier: impl Fn(IpAddr) -> bool) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             if core::mem::replace(&mut slot.lacks_carrier, lacks_carrier(*address)) != slot.lacks_carrier {
-                let has_standby = now < slot.partner_stands_by_until
-                    || partner.is_some_and(|lists| lists.rank(*address) >= Rank::Impaired);
-                slot.unplugged_at = (slot.lacks_carrier && slot.is_assigned && has_standby).then_some(now);
                 (self.is_idle, self.due) = (false, Instant::START);
             }
         }
@@ -419,7 +421,7 @@ impl PairRule {
         let claimed_until = if is_blocked { self.claimed_until } else { Instant::START };
         let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
         let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
-        let own = own_fitness(group);
+        let own = slots().map(|slot| Fitness::of(slot.offer, slot.is_outweighed)).min().unwrap_or_default();
         let is_kept = self.is_paused && own >= Fitness::LastResort;
         let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, own) };
         let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
@@ -438,10 +440,7 @@ impl PairRule {
         self.wake_at(now, [wants_from, stands_by_until]);
         // Without beacons only echoed heartbeats block the partner, and the kernel answers as soon as the carrier returns.
         let lacks_carrier = it.times.notice > Duration::ZERO && slots().any(|slot| slot.lacks_carrier);
-        let is_undefended = lacks_carrier && echo.is_none();
-        let left_until = left_to_partner_until(group, self.echo.map(|(_, sent)| sent), it.times.grant);
-        let yields = gives_way || is_undefended && (now < left_until || own == Fitness::Useless);
-        self.wake_at(now, [left_until]);
+        let yields = gives_way || lacks_carrier && echo.is_none();
         if let Some((_, sent)) = echo.filter(|_| lacks_carrier && slots().any(|slot| slot.is_assigned)) {
             self.wake_at(now, [sent + it.times.consent]);
         }
@@ -449,7 +448,7 @@ impl PairRule {
         for (address, slot) in group {
             let before = (slot.mark, slot.is_free, slot.is_defended);
             let was_held = slot.held_since().is_some();
-            let yields = yields || slot.is_barred || is_undefended && slot.lacks_carrier;
+            let yields = yields || slot.is_barred;
             let gives_notice = slot.offer != Rank::None && !yields && !slot.is_withheld && now >= wants_from;
             let wants = slot.is_assigned || gives_notice;
             let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));

@@ -47,9 +47,6 @@ pub(super) struct Slot {
     /// None of its interfaces has a carrier, so no beacon defends it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lacks_carrier: bool,
-    /// When that began, if this node held it and the partner could have served it.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) unplugged_at: Option<Instant>,
     /// A host other than the partner holds it, or a member of its group.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_barred: bool,
