@@ -268,6 +268,9 @@ impl Assignment {
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
         };
         self.shared.lower_ranks(inputs, &mut offered, last_holder);
+        if inputs.prefers_last_holders && self.shared.next_deadline().is_some() {
+            self.outages.count_shared_failures(now, inputs.config, &offered);
+        }
         let preferred = |address| last_holder(address).filter(|_| inputs.prefers_last_holders);
         self.outages.prefer_last_holders(now, &mut offered, preferred);
         let mut candidates = Candidates::without_delay(offered);

@@ -112,8 +112,7 @@ impl Outages {
                 self.waits.remove(&address);
                 continue;
             } else if able == 0 || has_lapsed {
-                let had_standby =
-                    self.alone_since.get(&address).is_none_or(|since| now.since(*since) < ALONE_FOR);
+                let had_standby = self.had_standby(now, address);
                 let until = if able == 0 { Instant::NEVER } else { now };
                 self.waits.entry(address).or_insert((until, had_standby));
             }
@@ -121,6 +120,26 @@ impl Outages {
                 let has_taker = nodes.iter().any(|node| node.rank(address) != Rank::None);
                 *until =
                     if has_taker { wait_end(now, last_holder(address)).min(*until) } else { Instant::NEVER };
+            }
+        }
+    }
+
+    fn had_standby(&self, now: Instant, address: IpAddr) -> bool {
+        self.alone_since.get(&address).is_none_or(|since| now.since(*since) < ALONE_FOR)
+    }
+
+    /// Counts it as an outage if a [shared failure](super::shared_failures) has left no eligible node in the `reports`. The
+    /// standby's check may never go down, but the last holder is then preferred all the same. Nothing waits any longer for it.
+    pub(super) fn count_shared_failures(
+        &mut self,
+        now: Instant,
+        config: &Config,
+        reports: &[(Member, Report)],
+    ) {
+        for address in config.addresses.iter().map(|one| one.address) {
+            if !reports.iter().any(|(_, report)| is_eligible(report, address)) {
+                let had_standby = self.had_standby(now, address);
+                self.waits.entry(address).or_insert((now, had_standby));
             }
         }
     }
