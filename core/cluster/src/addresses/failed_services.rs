@@ -9,13 +9,12 @@ use standin_leases::ranks::Rank;
 
 use super::Addresses;
 use super::services::Standing;
+use crate::api::config::{HookConfig, has_commands};
 use crate::health::criteria::Criteria;
 use crate::transport::peers::{Peer, Peers};
 
-/// A refused address is not tried early just because the better hosts are away for a moment.
-const TURN_AFTER_BETTER_HOST: Duration = Duration::from_secs(1);
-/// Each turn restarts an impaired holder's service, so that may first run for so many times as long as its start has taken.
-const TURN_AFTER_STARTS: u64 = 10;
+/// An early turn waits for this long after the last reason against it. Better hosts may be away for only a moment.
+const TURN_DELAY: Duration = Duration::from_secs(1);
 
 impl Addresses {
     /// Lowers this node's rank for the addresses whose service has failed here. A pause keeps those that it holds.
@@ -101,23 +100,15 @@ impl Addresses {
     }
 
     /// Shortens the back-off of the addresses that the kernel has refused, if no peer is better than impaired.
-    pub(crate) fn poll_turns(&mut self, now: Instant, peers: &Peers) {
-        let is_starting = |peer: &Peer, address: IpAddr| {
-            self.services.turn_of(peer, address).is_kept || peer.hooks.promoting.contains(address)
+    ///
+    /// Not if a turn would restart units or run hooks on the holder, since those may control a database.
+    pub(crate) fn poll_turns(&mut self, now: Instant, hooks: &HookConfig, peers: &Peers) {
+        let has_hooks = has_commands(hooks, core::iter::empty());
+        let has_better_host = |address: IpAddr| {
+            peers.iter().any(|(_, peer)| peer.leased && peer.lists.rank(address) > Rank::Impaired)
         };
-        let delay_for = |peer: &Peer, address: IpAddr, since_failure: Duration| {
-            if peer.lists.rank(address) > Rank::Impaired {
-                TURN_AFTER_BETTER_HOST
-            } else if peer.lists.holds.contains(&address) && is_starting(peer, address) {
-                // The holder got the address back at that failure, so its start has taken this long.
-                since_failure.times(TURN_AFTER_STARTS)
-            } else {
-                Duration::ZERO
-            }
-        };
-        self.local.give_turns(now, |address, since_failure| {
-            let leased = peers.iter().filter(|(_, peer)| peer.leased);
-            leased.map(|(_, peer)| delay_for(peer, address, since_failure)).max().unwrap_or_default()
+        self.local.give_turns(now, TURN_DELAY, |address| {
+            has_hooks || self.services.has_units(address) || has_better_host(address)
         });
     }
 

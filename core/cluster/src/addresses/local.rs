@@ -461,15 +461,10 @@ impl LocalAddresses {
         self.reconciler.poll(now);
     }
 
-    /// Offers refused addresses again unless the peers call for a `delay`. One that is assigned here is being retried anyway.
-    pub(super) fn give_turns(&mut self, now: Instant, delay: impl Fn(IpAddr, Duration) -> Duration) {
-        self.reconciler.give_turns(now, |address, since_failure| {
-            if self.failing.contains(&address) {
-                Duration::from_secs(1)
-            } else {
-                delay(address, since_failure)
-            }
-        });
+    /// Offers refused addresses again, unless one `must_wait`. One that is assigned here is being retried anyway.
+    pub(super) fn give_turns(&mut self, now: Instant, delay: Duration, must_wait: impl Fn(IpAddr) -> bool) {
+        self.reconciler
+            .give_turns(now, delay, |address| self.failing.contains(&address) || must_wait(address));
     }
 
     #[inline]

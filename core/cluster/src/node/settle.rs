@@ -193,7 +193,7 @@ impl Node {
         self.avoid_unreadable_partner(cx);
         self.addresses.poll_problems(cx);
         self.changes.record(self.host.endpoint.poll(cx.now, self.addresses.local()));
-        self.addresses.poll_turns(cx.now, &self.peers);
+        self.addresses.poll_turns(cx.now, &self.settings.config.hooks, &self.peers);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);
         regained.into_iter().for_each(|address| self.addresses.announce(cx, address));

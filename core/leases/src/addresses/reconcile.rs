@@ -42,7 +42,7 @@ struct Refusal {
     /// not end that, or hosts that all refuse it would trade it every second.
     #[cfg_attr(feature = "serde", serde(default))]
     useless_until: Option<Instant>,
-    /// When the back-off is [cut short](Reconciler::give_turns).
+    /// Before this, the back-off is not [cut short](Reconciler::give_turns).
     #[cfg_attr(feature = "serde", serde(default))]
     turn: Instant,
     /// When the last failure that counts has happened.
@@ -239,7 +239,7 @@ impl Reconciler {
                 counts_from: now,
                 useless_until: None,
                 failed: now,
-                turn: now + TURN_AFTER,
+                turn: now,
             },
             earlier => {
                 let count = earlier.map_or(0, |refusal| refusal.count);
@@ -255,7 +255,7 @@ impl Reconciler {
                     counts_from: now,
                     failed: now,
                     useless_until,
-                    turn: now + TURN_AFTER,
+                    turn: now,
                 }
             }
         };
@@ -272,18 +272,19 @@ impl Reconciler {
         }
     }
 
-    /// Ends the back-off of each address that the kernel has refused, 16 s after the last failure. It lasts for at least the `delay`
-    /// that the other nodes call for, though, which is given the address and the time since that failure.
+    /// Ends the back-off of each address that the kernel has refused, 16 s after the last failure. While an address `must_wait`,
+    /// and for `delay` after that, its back-off goes on.
     ///
     /// Only an attempt shows a repair, and it interrupts the holder. A healthy one is worth minutes of patience, but an impaired
     /// one would otherwise keep some clients waiting for as long. Ten calls a second suffice.
-    pub fn give_turns(&mut self, now: Instant, delay: impl Fn(IpAddr, Duration) -> Duration) {
+    pub fn give_turns(&mut self, now: Instant, delay: Duration, must_wait: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
             if refusal.by_script || refusal.until == Instant::NEVER {
                 continue;
             }
-            refusal.turn = refusal.turn.max(now + delay(*address, now.since(refusal.failed)));
-            if now >= refusal.turn {
+            if must_wait(*address) {
+                refusal.turn = now + delay;
+            } else if now >= refusal.turn.max(refusal.failed + TURN_AFTER) {
                 refusal.until = Instant::NEVER;
                 self.revision += 1;
             }
