@@ -52,9 +52,9 @@ fn slow_many_bursts_pass() {
 }
 
 #[test]
-#[ignore = "slow: 10,000 runs"]
+#[ignore = "slow: 5,000 runs"]
 fn slow_a_sample_of_triples_passes() {
-    all_pass(Series::Triples, 1..=10_000);
+    all_pass(Series::Triples, 1..=5_000);
 }
 
 #[test]

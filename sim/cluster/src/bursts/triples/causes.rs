@@ -5,6 +5,7 @@
 
 use std::net::IpAddr;
 
+use standin_base::time::Duration;
 use standin_cluster::{ClaimAction, ClaimResult, Cluster};
 use standin_sim_engine::bursts::Exception;
 use standin_sim_engine::world::World;
@@ -15,8 +16,12 @@ use crate::beacons::Dropped;
 use crate::bursts::burst::Burst;
 use crate::bursts::exceptions;
 use crate::oracle::{Finding, has_unimpaired_candidate};
+use crate::provider::ProviderFault;
 use crate::settings::Layout;
 use crate::{host, provider, reach};
+
+/// A call that is this old can have caused the downtime at the end of a run.
+const RECENT: Duration = Duration::from_secs(60);
 
 struct Cause {
     exception: Exception,
@@ -24,7 +29,7 @@ struct Cause {
 }
 
 /// `docs/simulator/bursts.md` has the whole argument for each limit.
-const CAUSES: [Cause; 7] = [
+const CAUSES: [Cause; 10] = [
     Cause {
         exception: Exception {
             is_defect: false,
@@ -46,7 +51,7 @@ const CAUSES: [Cause; 7] = [
         exception: Exception {
             is_defect: false,
             name: "claim-is-lost-unseen",
-            sentence: "The provider has dropped a claim that it had confirmed, and has answered no call of the holder since.",
+            sentence: "The provider has dropped a claim that it had accepted, and has answered no call of the holder since.",
         },
         applies: |outage| outage.is_claim_lost_unseen(),
     },
@@ -81,6 +86,30 @@ const CAUSES: [Cause; 7] = [
             sentence: "Both hosts of a divided pair take a claim from each other for ever, even one that clients cannot reach.",
         },
         applies: |outage| outage.is_fight_over_a_claim(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "unclaimed-address-stays",
+            sentence: "A holder that cannot claim its address keeps it if every other host is impaired.",
+        },
+        applies: |outage| outage.is_unclaimed_beside_impaired_hosts(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "failback-repeats-a-slow-claim",
+            sentence: "Each failback to a host whose unit is broken costs a slow provider's time for a move.",
+        },
+        applies: |outage| outage.is_failback_with_a_slow_claim(),
+    },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "deaf-holder",
+            sentence: "A holder behind a dead port does not receive the heartbeats of the host that could serve.",
+        },
+        applies: |outage| outage.is_deaf_holder(),
     },
 ];
 
@@ -165,7 +194,7 @@ impl Outage<'_> {
             return false;
         };
         let answer = calls[last_answered];
-        let is_confirmed = answer.action == ClaimAction::Verify && answer.result == ClaimResult::Yes;
+        let is_confirmed = answer.action != ClaimAction::Release && answer.result == ClaimResult::Yes;
         let has_asked_since = last_answered + 1 < calls.len();
         // If it were routed to another host, that one could find out.
         is_confirmed && has_asked_since && provider.routes_to(self.address).is_none()
@@ -204,6 +233,46 @@ impl Outage<'_> {
 
         let peers = Vec::from_iter(self.world.members().filter(is_peer));
         self.world.members().count() > 2 && !peers.is_empty() && peers.iter().all(is_lossy_stream)
+    }
+
+    fn is_unclaimed_beside_impaired_hosts(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        let seems_sound = |host: HostId| {
+            let faults = host::faults(self.world, host);
+            !self.layout.files[0].only_votes(self.layout.address(host))
+                && faults.provider.is_none()
+                && faults.checks.is_empty()
+                && faults.stopped.is_empty()
+                && !faults.lacks_default_route
+                && self.hears_the_gateway(host)
+        };
+
+        let fault = host::faults(self.world, holder).provider;
+        matches!(fault, Some(ProviderFault::Refuses | ProviderFault::Throttles))
+            && host::provider(self.world).routes_to(self.address) != Some(holder)
+            && !self.world.members().any(seems_sound)
+    }
+
+    fn is_failback_with_a_slow_claim(&self) -> bool {
+        let is_slow = |host: HostId| {
+            let fault = host::faults(self.world, host).provider;
+            matches!(fault, Some(ProviderFault::Slow(_) | ProviderFault::Late(_) | ProviderFault::Busy(_)))
+        };
+        let has_broken_host_claimed = host::provider(self.world).calls.iter().any(|call| {
+            call.action == ClaimAction::Take
+                && self.world.now().since(call.started) < RECENT
+                && !host::faults(self.world, call.host).units.is_empty()
+        });
+        has_broken_host_claimed && self.world.members().any(is_slow)
+    }
+
+    fn is_deaf_holder(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        let network = self.world.network();
+        let is_unheard = |host: HostId| {
+            network.open(Net::Private, holder, host) && !network.open(Net::Private, host, holder)
+        };
+        !reach::reaches_client(self.world, holder) && self.world.members().any(is_unheard)
     }
 
     fn is_fight_over_a_claim(&self) -> bool {
