@@ -10,6 +10,9 @@
 //!   without a served address, which the move would take along. The address does not return, since the node then
 //!   stays impaired until one of its [probes](super::probing) is answered.
 //!
+//! If a `take` was accepted and only `verify` has no answer, the second wait applies, and another node must be eligible.
+//! Beside a node that is impaired for another reason, this one ranks as useless, so that the other gets its turn.
+//!
 //! Both waits grow, so that nodes do not keep undoing each other's moves. The first is at least twice the node's last
 //! move, up to 10 minutes. Both double each time that it gives the address up, and are four times as long if another
 //! node has just given it up. The limit is an hour.
@@ -25,7 +28,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::Placed;
-use standin_base::time::Duration;
+use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
@@ -33,6 +36,7 @@ use super::Addresses;
 use super::life_cycle::AddressState;
 use super::local::Outcome;
 use crate::api::host::CommandEnd;
+use crate::beacons::Beacons;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -112,10 +116,24 @@ impl Addresses {
         address: IpAddr,
         (end, output): (&CommandEnd, &str),
         settings: &Settings,
+        peers: &Peers,
     ) {
         // An unknown result must move no served address of the group.
         let may_leave = !settings.config.group_of(address).into_iter().any(|one| self.serves(one));
-        self.claims.finished(cx, address, (end, output), may_leave);
+        // After an accepted `take` the address may work here, so it leaves only for a node that gets answers.
+        let has_better_node = !self.claims.may_be_served(address) || peers.can_take(address);
+        self.claims.finished(cx, address, (end, output), may_leave && has_better_node);
+    }
+
+    /// Keeps a host of a divided pair from taking an address back while clients cannot reach it. It may still reach the
+    /// provider, and would cut the partner's clients off each time.
+    pub(crate) fn yield_lost_claims(&mut self, now: Instant, beacons: &Beacons, quorum: &Quorum) {
+        let lists = quorum.leases().lists();
+        let local = &self.local;
+        self.claims.postpone_repairs(now, |address| {
+            let is_unreachable = !local.is_reachable(address) && lists.rank(address) < Rank::Impaired;
+            is_unreachable || local.configured(address).is_some_and(|config| beacons.seems_isolated(config))
+        });
     }
 
     /// Starts calls, and follows their results. To be called after reconciling, so that a lost lease comes first.
@@ -142,13 +160,35 @@ impl Addresses {
     }
 
     /// Makes this node impaired for the addresses that it has failed to claim or may be unable to, and for their groups.
-    pub(crate) fn withhold_claims(&self, lists: &mut Lists, settings: &Settings) {
+    pub(crate) fn withhold_claims(&self, lists: &mut Lists, settings: &Settings, peers: &Peers) {
         let mut withheld: BTreeSet<IpAddr> =
             self.claims.withheld().flat_map(|one| settings.config.group_of(one)).collect();
         withheld.extend(&self.unproven.addresses);
         if !withheld.is_empty() {
             lists.lower(Rank::Impaired, |_, address| withheld.contains(&address));
         }
+
+        // A node that is impaired for another reason can serve some clients, and this one has shown that it serves none.
+        let has_better_node = |address: IpAddr| {
+            peers.iter().any(|(_, peer)| {
+                let calls_work = peer.details.as_ref().is_some_and(|(details, _)| details.claims.is_empty());
+                peer.leased && calls_work && matches!(peer.lists.rank(address), Rank::Impaired | Rank::CutOff)
+            })
+        };
+        let hopeless: BTreeSet<IpAddr> = self
+            .claims
+            .failed()
+            .filter(|address| withheld.contains(address) && has_better_node(*address))
+            .flat_map(|address| settings.config.group_of(address))
+            .collect();
+        if !hopeless.is_empty() {
+            lists.lower(Rank::Useless, |_, address| hopeless.contains(&address));
+        }
+    }
+
+    /// Whether this node's ranks depend on what its peers report.
+    pub(crate) fn follows_peers(&self) -> bool {
+        self.services().awaits_turn() || self.claims.failed().next().is_some()
     }
 
     /// How much longer a move of an address may take because of the claims of its group.

@@ -290,6 +290,20 @@ impl Claims {
         }
     }
 
+    /// Whether the provider may route a held address here, verified or not.
+    pub(super) fn may_be_served(&self, address: IpAddr) -> bool {
+        self.held.get(&address).is_some_and(|claim| claim.progress.may_be_served())
+    }
+
+    /// Keeps this node from taking `these` addresses back for a moment, if it has lost them.
+    pub(crate) fn postpone_repairs(&mut self, now: Instant, these: impl Fn(IpAddr) -> bool) {
+        for (address, claim) in &mut self.held {
+            if !self.running.contains_key(address) && these(*address) {
+                claim.progress.postpone_repair(now);
+            }
+        }
+    }
+
     /// The call of an address has ended. `may_leave`: it may move although the provider has refused nothing.
     pub(crate) fn finished(
         &mut self,
@@ -505,6 +519,11 @@ impl Claims {
             addresses: core::mem::take(&mut self.changed),
             failures: core::mem::take(&mut self.failures_changed),
         })
+    }
+
+    /// The addresses that this node has failed to claim, and has not verified since.
+    pub(crate) fn failed(&self) -> impl Iterator<Item = IpAddr> {
+        self.penalties.keys().copied()
     }
 
     /// The addresses that are left to other nodes.

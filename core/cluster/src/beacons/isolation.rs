@@ -91,6 +91,13 @@ impl Beacons {
         self.isolation.waits.iter().any(|wait| wait.addresses.contains(&address))
     }
 
+    /// Whether the gateways on all links of an address are silent.
+    pub(crate) fn seems_isolated(&self, config: &AddressConfig) -> bool {
+        let is_silent =
+            |name: &String| self.links.get(name).is_some_and(|link| link.gateway.suggests_isolation());
+        !config.interfaces.is_empty() && config.interfaces.iter().all(is_silent)
+    }
+
     /// The host has stopped listening, and may have `heard` a neighbour on an interface.
     pub(crate) fn listening_ended(&mut self, now: Instant, heard: Option<&str>) {
         self.isolation.is_listening = false;

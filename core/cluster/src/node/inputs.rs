@@ -316,7 +316,7 @@ impl Node {
                 self.hook_ended(cx.now, role);
             }
             (Purpose::Claim(address), Done::Command(end, line)) => {
-                self.addresses.claim_finished(cx, address, (&end, &line), &self.settings);
+                self.addresses.claim_finished(cx, address, (&end, &line), &self.settings, &self.peers);
             }
             (Purpose::Check(name), Done::Command(end, output)) => {
                 self.changes.record(self.health.check_finished(cx, &name, &end, &output));

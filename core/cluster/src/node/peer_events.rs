@@ -125,7 +125,7 @@ impl Node {
             self.moves.node_eligible(cx.now, member);
         }
         if state.turn != update.state_before.turn {
-            self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
+            self.changes.record(Changed::OFFERS.when(self.addresses.follows_peers()));
         }
         if state.cluster_started {
             self.assignment.set_cluster_started();
@@ -195,7 +195,7 @@ impl Node {
             self.moves.note_withdrawals(cx.now, peer, after, &overview!(self));
         }
         self.beacons.holders_changed();
-        self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
+        self.changes.record(Changed::OFFERS.when(self.addresses.follows_peers()));
         self.changes.record(Changed::OFFERS.when(self.health.checks().are_outdated()));
         self.addresses.peer_service_changed(self.peers.by_member(peer).map(|(at, _)| at), before, after);
         for address in difference(&before.holds, &after.holds) {

@@ -55,7 +55,7 @@ impl Node {
         match message {
             wire::Message::Details { details } => {
                 self.changes.record(self.peers.details_received(cx.now, from, *details));
-                self.changes.record(Changed::OFFERS.when(self.addresses.services().awaits_turn()));
+                self.changes.record(Changed::OFFERS.when(self.addresses.follows_peers()));
                 self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
                 self.moves.details_received(cx.now, &overview!(self));
             }

@@ -116,6 +116,10 @@ impl Node {
 
     #[inline(never)]
     fn poll_claims(&mut self, cx: &mut Context<'_>) {
+        if self.pace.is_apart(cx, &self.quorum) {
+            self.addresses.yield_lost_claims(cx.now, &self.beacons, &self.quorum);
+        }
+
         let Some((addresses, changed)) =
             self.addresses.poll_claims(cx, &self.peers, &self.quorum, &self.pace)
         else {

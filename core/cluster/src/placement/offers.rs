@@ -263,7 +263,7 @@ impl OwnReport {
         beacons.withhold(&mut lists);
         beacons.withhold_on_probation(&mut lists, addresses.local(), peers);
         addresses.withhold_unreachable(&mut lists, settings);
-        addresses.withhold_claims(&mut lists, settings);
+        addresses.withhold_claims(&mut lists, settings, peers);
         let is_paused = maintenance.is_paused();
         self.movable = addresses.withhold_failed_services(
             now,

@@ -57,7 +57,7 @@ pub(super) enum Event {
     Lost,
     /// The provider keeps refusing `take`, or does not apply it.
     Refused,
-    /// No `take` has had an answer for a long time, and nothing suggests that the provider routes the address here.
+    /// No call has had an answer for a long time, and the provider has never confirmed that it routes the address here.
     Unanswered,
 }
 
@@ -149,6 +149,13 @@ impl Progress {
         self.attempt.first_accepted.map(|at| now.since(at))
     }
 
+    /// Delays the `take` that is due because a verified address was lost.
+    pub(super) fn postpone_repair(&mut self, now: Instant) {
+        if self.action == ClaimAction::Take && self.watch_until.is_some() && self.due <= now {
+            self.due = now + AFTER_UNKNOWN;
+        }
+    }
+
     /// Another node may have made a call just now.
     pub(super) fn watch(&mut self, now: Instant) {
         if self.watch_until.is_some() {
@@ -214,7 +221,13 @@ impl Progress {
             (self.action, self.due) = (ClaimAction::Verify, now);
         }
         if is_pending && matches!(event, Some(Event::Refused | Event::Unanswered)) {
-            return self.judge_delay(now, options).and(event);
+            let problem = self.problem.clone();
+            let is_overdue = self.judge_delay(now, options);
+            if self.may_be_served && event == Some(Event::Unanswered) {
+                // `verify` has not said no.
+                self.problem = problem;
+            }
+            return is_overdue.and(event);
         }
         event
     }
@@ -253,7 +266,8 @@ impl Progress {
         }
         let is_hopeless =
             self.unknown >= TRIES && now.since(self.unknown_since) >= self.experience.extend(UNKNOWN_FOR);
-        (is_hopeless && !self.may_be_served).then_some(Event::Unanswered)
+        let is_unconfirmed = !self.may_be_served || self.attempt.first_accepted.is_some();
+        (is_hopeless && is_unconfirmed).then_some(Event::Unanswered)
     }
 
     /// `verify` has said no.

@@ -98,6 +98,9 @@ impl Claims {
     /// Takes in the calls that have started or ended.
     fn follow_calls(&mut self, world: &World<impl Simulated>) -> Verdict {
         let calls = &host::provider(world).calls;
+        if !calls.is_empty() {
+            self.api_outages.follow_faults(world);
+        }
         for call in &calls[std::mem::replace(&mut self.seen, calls.len())..] {
             self.started(call)?;
         }
