@@ -1,5 +1,7 @@
 //! An address is in the wrong place, or a change does not take effect.
 
+use standin_cluster::ClaimAction;
+
 use super::*;
 
 pub(super) const PROOFS: &[Proof] = &[
@@ -28,7 +30,8 @@ fn move_is_given_up_early() -> Option<&'static str> {
     cluster.act("provider-point 10.1.0.10 n2");
     // The checker sees the first `take` accepted again, and the daemon does not.
     let calls = &mut host::provider_mut(&mut cluster.0.world).calls;
-    calls.push(calls[0]);
+    let first_take = calls.iter().find(|call| call.action == ClaimAction::Take).unwrap();
+    calls.push(*first_take);
     cluster.broken_within(6)
 }
 
