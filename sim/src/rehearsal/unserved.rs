@@ -37,7 +37,7 @@ impl<K: Rehearsable> Rehearsal<K> {
         // They may only be slow to start.
         let checks = self.profile.services.iter().filter(|one| one.kind.name != HANG);
         let wait = settles + checks.map(|one| one.takes).max().unwrap_or(0);
-        // A claim that times out still takes effect, so its address answers now and then.
+        // A host may keep a claimed address for a while before it gives up, so the span must cover that.
         let addresses = self.down_during(wait, if has_claims { 2 * settles } else { 1 });
         addresses.into_iter().map(|address| (address, self.cause(address))).collect()
     }
@@ -92,7 +92,7 @@ impl<K: Rehearsable> Rehearsal<K> {
             return format!("a required check, such as {check}, is down on every permitted node");
         }
         if needs.is_some_and(|needs| needs.has_claim) {
-            return "the `claim` times out, so no host keeps the address (see `--claim-latency`)".to_owned();
+            return "the `claim` fails or times out on every host (see `--claim-latency`)".to_owned();
         }
         "an option keeps every node from serving, or one of the assumptions is wrong".to_owned()
     }

@@ -154,12 +154,17 @@ fn an_address_that_is_never_served_has_a_likely_cause() {
         (format!("{three}at 10s power-off n1\nat 10s power-off n2"), "2 of 3 nodes are down"),
         (format!("{PAIR}at 10s drain n0 force\nat 10s drain n1 force"), "every permitted node is down"),
         (format!("{PAIR}set checks db\nset address-checks 10.1.0.10 db\n{down}"), "such as db"),
-        (format!("{PAIR}set claims all\nset provider-latency 60s"), "`claim` times out"),
+        (format!("{PAIR}set claims all\nat 0s provider-throttle all"), "`claim` fails"),
     ] {
         let unserved = Rehearsal::<ClusterKit>::read(&format!("{head}\n")).unwrap().0.unserved();
         assert!(unserved.values().next().is_some_and(|found| found.contains(cause)), "{head}: {unserved:?}");
     }
-    for served in ["at 10s power-off n0", "set claims all\nset provider-latency 20s\nat 10s power-off n0"] {
+    // Calls that time out on all hosts still take effect, and the address stays with its first holder.
+    for served in [
+        "at 10s power-off n0",
+        "set claims all\nset provider-latency 20s\nat 10s power-off n0",
+        "set claims all\nset provider-latency 60s",
+    ] {
         assert_eq!(pair(served).unserved().len(), 0, "{served}");
     }
 }
