@@ -1,5 +1,7 @@
 //! What the host has reported of its clock, its key, its fence and its neighbours.
 
+pub(crate) mod endpoint;
+
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -7,12 +9,12 @@ use core::net::IpAddr;
 use standin_base::host;
 use standin_base::time::Instant;
 
+use self::endpoint::Endpoint;
 use crate::api::host::{Fact, FailedHook};
 use crate::api::notice::Notice;
 use crate::api::status::{KeyStatus, OtherHolder};
 use crate::changes::Changed;
 use crate::context::Context;
-use crate::reachability::endpoint::Endpoint;
 
 /// What the host has reported beside its interfaces and addresses.
 #[derive(Clone, Debug, Default)]

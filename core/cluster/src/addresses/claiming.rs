@@ -35,8 +35,8 @@ use standin_leases::ranks::Rank;
 use super::Addresses;
 use super::life_cycle::AddressState;
 use super::local::Outcome;
+use crate::api::config::AddressConfig;
 use crate::api::host::CommandEnd;
-use crate::beacons::Beacons;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
@@ -127,12 +127,17 @@ impl Addresses {
 
     /// Keeps a host of a divided pair from taking an address back while clients cannot reach it. It may still reach the
     /// provider, and would cut the partner's clients off each time.
-    pub(crate) fn yield_lost_claims(&mut self, now: Instant, beacons: &Beacons, quorum: &Quorum) {
+    pub(crate) fn yield_lost_claims(
+        &mut self,
+        now: Instant,
+        quorum: &Quorum,
+        seems_isolated: impl Fn(&AddressConfig) -> bool,
+    ) {
         let lists = quorum.leases().lists();
         let local = &self.local;
         self.claims.postpone_repairs(now, |address| {
             let is_unreachable = !local.is_reachable(address) && lists.rank(address) < Rank::Impaired;
-            is_unreachable || local.configured(address).is_some_and(|config| beacons.seems_isolated(config))
+            is_unreachable || local.configured(address).is_some_and(&seems_isolated)
         });
     }
 

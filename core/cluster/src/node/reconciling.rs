@@ -117,7 +117,8 @@ impl Node {
     #[inline(never)]
     fn poll_claims(&mut self, cx: &mut Context<'_>) {
         if self.pace.is_apart(cx, &self.quorum) {
-            self.addresses.yield_lost_claims(cx.now, &self.beacons, &self.quorum);
+            self.addresses
+                .yield_lost_claims(cx.now, &self.quorum, |config| self.beacons.seems_isolated(config));
         }
 
         let Some((addresses, changed)) =

@@ -192,7 +192,7 @@ impl Node {
         self.poll_peers(cx);
         self.avoid_unreadable_partner(cx);
         self.addresses.poll_problems(cx);
-        self.changes.record(self.host.endpoint.poll(cx.now, self.addresses.local()));
+        self.changes.record(self.host.endpoint.poll(cx.now, self.addresses.local().held_revision()));
         self.addresses.poll_turns(cx.now, &self.settings.config.hooks, &self.peers);
         self.changes.record(self.pace.poll_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         let (regained, changed) = self.beacons.poll_conflicts(cx.now, &self.quorum);

@@ -17,9 +17,9 @@ use crate::changes::Changed;
 use crate::context::Context;
 use crate::health::HealthChecks;
 use crate::health::checks::Health;
+use crate::host_facts::endpoint::Endpoint;
 use crate::maintenance::MaintenanceState;
 use crate::quorum::Quorum;
-use crate::reachability::endpoint::Endpoint;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::heartbeat::NodeState;
@@ -285,7 +285,7 @@ impl OwnReport {
         });
         // A pin lasts until the address leaves, or it would fail back although all endpoints have failed.
         if endpoint.has_failed() && !settings.plants.has(Plant::UnreachableAddressIsKept) {
-            endpoint.withhold(&mut lists, addresses.local());
+            addresses.withhold_without_endpoint(&mut lists, endpoint);
             self.pinned.retain(|address| addresses.local().holds(*address));
         }
         lists.wants = self.pinned.iter().copied().collect();

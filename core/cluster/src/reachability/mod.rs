@@ -12,14 +12,13 @@
 //! | Pings show that this node is on the smaller side of its link, and no next hop answers (`beacons/dead_ports.rs`) | cut off | the rank *cut off* for those groups | a reply, or an answer of a next hop |
 //! | The default gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
 //! | The daemon has started, or a link works again (`beacons/probation.rs`) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
-//! | The host reports that its `holder-endpoint` does not listen ([`endpoint`]) | its text | takes nothing from a peer; impaired after 5 s | the host's next report |
+//! | The host reports that its `holder-endpoint` does not listen (`host_facts/endpoint.rs`) | its text | takes nothing from a peer; impaired after 5 s | the host's next report |
 //!
 //! [`gateway_choice`] says whom a probe asks, [`relay`] passes reports on, and [`withholding`] applies the verdicts to this node's
 //! offers. The beacons' links and the host's addresses hold the state of these rules. `beacons/probing.rs` feeds them with the
 //! replies to beacons, and starts the probes.
 
 pub(crate) mod default_route;
-pub(crate) mod endpoint;
 pub(crate) mod family;
 pub(crate) mod gateway;
 pub(crate) mod gateway_choice;

@@ -2,6 +2,7 @@
 //! nodes. If none can do better it is still served, and the status has a warning.
 
 use alloc::borrow::Cow;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use core::net::IpAddr;
 
@@ -13,12 +14,27 @@ use standin_leases::ranks::Rank;
 use crate::addresses::Addresses;
 use crate::api::config::AddressConfig;
 use crate::api::status::InterfaceStatus;
+use crate::host_facts::endpoint::Endpoint;
 use crate::settings::Settings;
 use crate::transport::wire::Details;
 
 const NO_LINK: &str = "has no link";
 
 impl Addresses {
+    /// Makes a node whose endpoint has failed impaired: at first for all but the groups that it holds, and then for those too.
+    pub(crate) fn withhold_without_endpoint(&self, lists: &mut Lists, endpoint: &Endpoint) {
+        let local = self.local();
+        let has_lasted = endpoint.problem().is_some();
+        let group_of = |address| local.configured(address)?.group.as_ref();
+        let held_groups: BTreeSet<_> = local.held().filter_map(|place| group_of(place.address)).collect();
+
+        lists.lower(Rank::Impaired, |_, address| {
+            let is_held =
+                local.holds(address) || group_of(address).is_some_and(|group| held_groups.contains(group));
+            has_lasted || !is_held
+        });
+    }
+
     /// Makes this node impaired for the addresses that clients could not reach here, and lower still if none could.
     pub(crate) fn withhold_unreachable(&self, lists: &mut Lists, settings: &Settings) {
         // Otherwise two nodes that are cut off from different links would split a group.

@@ -134,7 +134,7 @@ const TABLE: &[Row] = &[
         module: "cluster::placement",
         may: &[
             CLUSTER_SHARED,
-            &["cluster::reachability::withholding"],
+            &["cluster::reachability::verdict", "cluster::reachability::withholding"],
             &[
                 "cluster::transport",
                 "cluster::quorum",

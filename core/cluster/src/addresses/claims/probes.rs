@@ -242,8 +242,9 @@ impl Claims {
 
     fn next_probe(&self, may_serve: impl Fn(IpAddr) -> bool) -> Option<IpAddr> {
         let Probes { unanswered, doubted, last_turn, .. } = &self.probes;
-        let is_candidate =
-            |address: &IpAddr| self.is_configured(*address) && !self.holds(*address) && may_serve(*address);
+        let is_candidate = |address: &IpAddr| {
+            self.commands.contains_key(address) && !self.held.contains_key(address) && may_serve(*address)
+        };
         let unanswered = unanswered.as_ref().map(|unanswered| unanswered.address);
         let later = self.commands.keys().copied().filter(|address| Some(*address) > *last_turn);
         let in_turn = later.chain(self.commands.keys().copied());
@@ -281,7 +282,7 @@ impl Claims {
     /// holds the address, and can go on serving it.
     pub(crate) fn is_impaired(&self, now: Instant, address: IpAddr, has_holder: bool) -> bool {
         let probes = &self.probes;
-        if !self.is_configured(address) || self.plants.has(Plant::StandbyIsTrusted) {
+        if !self.commands.contains_key(&address) || self.plants.has(Plant::StandbyIsTrusted) {
             return false;
         }
 

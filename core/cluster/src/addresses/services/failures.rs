@@ -21,7 +21,7 @@ use standin_base::time::Instant;
 use super::backoff::{Backoff, Member};
 use super::{Group, Services};
 use crate::api::host::Job;
-use crate::api::service_types::{Remark, RemarkKind, START_PROVEN_AFTER};
+use crate::api::service_types::{Remark, RemarkKind, START_PROVEN_AFTER, ServiceStatus};
 use crate::context::Context;
 use crate::transport::peers::Peer;
 use crate::transport::turn::Turn;
@@ -230,6 +230,16 @@ impl Services {
             return heard;
         }
         Turn::of(self.retries_of(address, &details.retries), self.of_address(address, &details.services))
+    }
+
+    /// Those of a node's statuses that concern an address.
+    pub(crate) fn of_address<'a>(
+        &self,
+        address: IpAddr,
+        all: &'a [ServiceStatus],
+    ) -> impl Iterator<Item = &'a ServiceStatus> {
+        let group = self.indices.get(&address).map(|at| &self.groups[*at]);
+        all.iter().filter(move |one| group.is_some_and(|it| it.has(&one.name, one.is_check)))
     }
 
     /// Those of a node's retries that concern an address.

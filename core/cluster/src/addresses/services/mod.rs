@@ -306,16 +306,6 @@ impl Services {
         self.due = Some(now);
     }
 
-    /// Those of a node's statuses that concern an address.
-    pub(crate) fn of_address<'a>(
-        &self,
-        address: IpAddr,
-        all: &'a [ServiceStatus],
-    ) -> impl Iterator<Item = &'a ServiceStatus> {
-        let group = self.group_of(address);
-        all.iter().filter(move |one| group.is_some_and(|it| it.has(&one.name, one.is_check)))
-    }
-
     /// The failure that keeps an address from a node with these statuses, in words.
     pub(crate) fn describe_failure(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<String> {
         self.of_address(address, all).find_map(|one| {

@@ -3,14 +3,10 @@
 //! Such a host attracts no address from the first moment. It gives up its own only after [`GRACE`]: the port may be free again by
 //! then, or the same reload may have reached the other hosts. If all are impaired, nothing moves.
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 
 use standin_base::time::{Duration, Instant};
-use standin_leases::lists::Lists;
-use standin_leases::ranks::Rank;
 
-use crate::addresses::local::LocalAddresses;
 use crate::changes::Changed;
 
 /// For how long the endpoint may fail before that is a problem.
@@ -44,13 +40,13 @@ impl Endpoint {
     }
 
     /// Follows the time and the held addresses, on which the offers depend during a failure.
-    pub(crate) fn poll(&mut self, now: Instant, local: &LocalAddresses) -> Changed {
+    pub(crate) fn poll(&mut self, now: Instant, held_revision: u64) -> Changed {
         let Some(failure) = &mut self.failure else { return Changed::NOTHING };
         let has_lasted = now.since(failure.since) >= GRACE;
-        let has_changed = failure.has_lasted != has_lasted || failure.held_revision != local.held_revision();
+        let has_changed = failure.has_lasted != has_lasted || failure.held_revision != held_revision;
 
         failure.has_lasted = has_lasted;
-        failure.held_revision = local.held_revision();
+        failure.held_revision = held_revision;
         Changed::OFFERS.when(has_changed)
     }
 
@@ -61,18 +57,5 @@ impl Endpoint {
     /// Why it does not listen, once that has lasted.
     pub(crate) fn problem(&self) -> Option<&String> {
         self.failure.as_ref().filter(|failure| failure.has_lasted).map(|failure| &failure.why)
-    }
-
-    /// Makes this node impaired: at first for all but the groups that it holds, and then for those too.
-    pub(crate) fn withhold(&self, lists: &mut Lists, local: &LocalAddresses) {
-        let Some(failure) = &self.failure else { return };
-        let group_of = |address| local.configured(address)?.group.as_ref();
-        let held_groups: BTreeSet<_> = local.held().filter_map(|place| group_of(place.address)).collect();
-
-        lists.lower(Rank::Impaired, |_, address| {
-            let is_held =
-                local.holds(address) || group_of(address).is_some_and(|group| held_groups.contains(group));
-            failure.has_lasted || !is_held
-        });
     }
 }
