@@ -24,7 +24,12 @@ fn a_list_that_is_cut_is_refused_and_the_printed_remedy_works() {
     bed.start_all().unwrap();
     wait_until_healthy(&bed, &ALL);
     let stored = || bed.shell(0, &format!("cat {LIST}")).unwrap().out;
-    shows(stored, " cluster ");
+    // The first list is stored as a proposal, with version 0, just before it is committed.
+    let committed = || {
+        let list = stored();
+        if list.starts_with("made 0 ") { String::new() } else { list }
+    };
+    shows(committed, " cluster ");
     bed.stop(0).unwrap();
 
     let whole = stored();
