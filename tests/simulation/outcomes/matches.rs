@@ -1,5 +1,5 @@
 //! The gate's sample of bursts and pairs passes, and `matches.txt` has each of its runs that needs an exception.
-//! No more of them are delays than with 0.8.0.
+//! None of them is a delay.
 //!
 //! An exception also hides a new defect with the same faults. Counts would not show that, since other runs may have stopped
 //! matching. `cargo xtask outcomes --bursts` runs this test.
@@ -18,7 +18,7 @@ const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/outcomes/matches.txt");
 const HEADER: &str = "# The runs of the gate's sample that match an exception, and why each was accepted. \
                       `cargo xtask outcomes --bursts --record` writes this file.\n";
 const SAMPLE: u64 = 1_500;
-/// How many runs of the sample were delays with 0.8.0. Recording does not change this, and nobody may raise it.
+/// How many runs of the sample may be delays. Recording does not change this, and nobody may raise it.
 const DELAYS_MAX: usize = 0;
 const SERIES: [(&str, Series); 2] = [("burst", Series::Random), ("pair", Series::Pairs)];
 
@@ -91,7 +91,7 @@ fn run_sample() -> Sample {
 
 fn check_delays(delays: &[String]) {
     let excess = delays.len().saturating_sub(DELAYS_MAX);
-    assert_eq!(excess, 0, "more runs are delayed than with 0.8.0:\n{}", delays.join("\n"));
+    assert_eq!(excess, 0, "more runs are delayed than permitted:\n{}", delays.join("\n"));
 }
 
 #[test]
@@ -107,7 +107,7 @@ fn the_sample_of_bursts_and_pairs_matches_what_is_recorded() {
     let Sample { matches: mut new, delays } = run_sample();
 
     // This precedes the recording, so that no reason can accept more.
-    println!("{} delays, against {DELAYS_MAX} with 0.8.0", delays.len());
+    println!("{} delays, of {DELAYS_MAX} permitted", delays.len());
     check_delays(&delays);
 
     let gone = recorded.extract_if(.., |known, _| !new.contains_key(known)).count();
