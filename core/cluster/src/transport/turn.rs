@@ -35,7 +35,7 @@ impl Turn {
         turn
     }
 
-    /// Appends the field, unless it needs more than `room` bytes. Peers then go by the details.
+    /// Appends the field, unless it needs more than `room` bytes. Peers then use the details.
     pub(crate) fn put_field(self, room: usize, fields: &mut Vec<u8>) {
         let mut value = Vec::from([u8::from(self.is_kept)]);
         value.extend(self.due.into_iter().flat_map(u64::to_le_bytes));
