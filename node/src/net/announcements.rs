@@ -110,7 +110,8 @@ impl Net {
         if is_balanced
             && let IpAddr::V4(address) = address
             && let Ok(link) = self.link(interface).await
-            && let Some(mac) = link.mac.filter(|_| !link.loopback)
+            && !link.loopback
+            && let Some(mac) = link.mac
         {
             let _ = self.shared.packets.frames(link.index, &[arp::request_to_nobody(mac, address)]);
         }

@@ -58,7 +58,11 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     if view.lists.offers.contains(&address) || overview.own.is_movable(address) {
         // While no peer reaches the gateway, a lost route does not lower the rank.
         let is_served_elsewhere = overview.peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
-        let interface = overview.beacons.lost_route_for(config).filter(|_| is_served_elsewhere)?;
+        if !is_served_elsewhere {
+            return None;
+        }
+
+        let interface = overview.beacons.lost_route_for(config)?;
         return Some(format!(
             "{interface} has lost its default route; restore that, or restart the daemon there"
         ));

@@ -106,8 +106,8 @@ impl Recent {
     /// Whether a move may only be the new claim that follows a change of the file, here or on a node that has reloaded first.
     pub(super) fn is_claim_of_reload(&self, one: &Move, overview: &Overview<'_>) -> bool {
         let is_near = |at: Instant| at.since(one.began).max(one.began.since(at)) < RELOAD_SPREAD;
-        let mut details =
-            overview.peers.iter().filter_map(|(_, peer)| peer.details.as_ref().filter(|_| peer.up));
+        let running = overview.peers.iter().filter(|(_, peer)| peer.up);
+        let mut details = running.filter_map(|(_, peer)| peer.details.as_ref());
         one.reason == Reason::Reclaimed
             && (self.reloaded.is_some_and(is_near)
                 || details.any(|(details, _)| details.sections != overview.settings.config.sections))
