@@ -434,7 +434,12 @@ impl LocalAddresses {
         adding: bool,
         result: Result<(), AddressError>,
     ) {
+        let was_refused = self.reconciler.refuses(address);
         let has_failed = !self.reconciler.finished(cx.now, address, adding, result);
+        if was_refused && !self.reconciler.refuses(address) {
+            self.retry_group_of(cx.now, address);
+        }
+
         if has_failed && !adding && !self.is_here(address) {
             // It has gone with its interface, so its release must not wait for the retry.
             self.reconciler.mark(address);
@@ -449,6 +454,14 @@ impl LocalAddresses {
                 held.is_lost = is_lost;
             }
         }
+    }
+
+    /// The kernel has accepted an address that it had refused. That repair has probably cured the rest of its group too, which
+    /// would otherwise stay on another host during their back-off.
+    fn retry_group_of(&mut self, now: Instant, repaired: IpAddr) {
+        let group_of = |address: IpAddr| self.configured.get(&address)?.group.as_ref();
+        let Some(group) = group_of(repaired) else { return };
+        self.reconciler.end_backoffs(now, |address| group_of(address) == Some(group));
     }
 
     /// Whether a held address has vanished, and cannot be restored.

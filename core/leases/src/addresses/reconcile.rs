@@ -291,6 +291,19 @@ impl Reconciler {
         }
     }
 
+    /// Ends the back-off of `these` addresses, if the kernel has refused them. A further failure still counts as a repeated one.
+    pub fn end_backoffs(&mut self, now: Instant, these: impl Fn(IpAddr) -> bool) {
+        for (address, refusal) in &mut self.refusals {
+            if !refusal.by_script && refusal.until != Instant::NEVER && these(*address) {
+                refusal.until = Instant::NEVER;
+                refusal.useless_until = None;
+                refusal.retry = refusal.retry.min(now);
+                self.refusal_due = Some(now);
+                self.revision += 1;
+            }
+        }
+    }
+
     /// Ranks the addresses that have a working interface. None gets more than the rank of the `host`.
     pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host: Rank) -> Lists {
         let rank = |address| match self.refusal(address) {
