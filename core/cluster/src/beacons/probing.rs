@@ -20,7 +20,7 @@ use crate::api::host::Job;
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
 use crate::reachability::default_route::Found;
-use crate::reachability::gateway::Need;
+use crate::reachability::gateway::{Company, Need};
 use crate::reachability::gateway_choice::{Floating, Question, Role};
 use crate::reachability::gateway_reports::{self, Finding, LinkId, Report};
 use crate::reachability::relay::{self, Relay};
@@ -213,6 +213,24 @@ impl Neighbours<'_> {
         is_heard && !is_witness && !self.ports.is_absent(at, &link.name)
     }
 
+    fn company(&self, link: &Link) -> Company {
+        let peers = self.parts.peers;
+        if peers.iter().nth(1).is_none() {
+            return Company::Unknown;
+        }
+
+        let replies = |contact: &Contact| {
+            contact.misses == 0 && contact.replied.is_some_and(|at| self.now.since(at) < REPLY_EVERY)
+        };
+        if link.contacts.values().any(replies) {
+            Company::Present
+        } else if link.lost().next().is_some() {
+            Company::Lost { unheard: peers.iter().filter(|(_, peer)| !peer.up).map(|(at, _)| at).collect() }
+        } else {
+            Company::Unknown
+        }
+    }
+
     fn follow(&self, link: &mut Link) {
         let peers = self.parts.peers;
         link.follow_host(self.parts.local);
@@ -241,6 +259,7 @@ impl Neighbours<'_> {
             missed.clear();
             has_lost_route = false;
         }
+        link.gateway.company = self.company(link);
         link.gateway.follow(self.now, missed, has_lost_route, need);
         if link.gateway.was_spared && link.asks_configured_gateway() {
             link.gateway.was_spared = false;

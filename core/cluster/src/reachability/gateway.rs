@@ -1,7 +1,7 @@
 //! What this node and its peers know of one link's gateway, and what follows from that.
 //!
 //! A node is impaired if its gateway is silent, while a peer that it misses on the link vouches for the gateway. If it has
-//! lost its default route, any peer can vouch.
+//! lost its default route, any peer can vouch. If it has lost all nodes on the link, so can a peer that only reaches one of them.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -66,6 +66,21 @@ struct PeerFinding {
     asked: Instant,
     while_apart: Finding,
     until: Instant,
+    #[cfg_attr(feature = "serde", serde(default))]
+    has_company: bool,
+}
+
+/// Whether other nodes on the link reply to this one, in a cluster of three or more.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) enum Company {
+    #[default]
+    Unknown,
+    Present,
+    /// None replies, and some used to. These peers send no heartbeats here, so their pings cannot outnumber this node.
+    Lost {
+        unheard: Vec<IpAddr>,
+    },
 }
 
 #[derive(Clone, Debug, Default)]
@@ -100,6 +115,7 @@ pub(crate) struct Gateway {
     is_muted: bool,
     /// Only an address's `routes` name it. Its silence alone does not make this node count as isolated.
     pub(crate) is_configured: bool,
+    pub(crate) company: Company,
     /// Some probe has been answered since the link came up.
     pub(crate) has_answered: bool,
     /// The last probe has left out the gateway in `routes`.
@@ -125,9 +141,9 @@ impl Gateway {
     }
 
     pub(crate) fn hear(&mut self, now: Instant, from: IpAddr, report: &Report) {
-        let Report { latest, age, while_apart, .. } = *report;
+        let Report { latest, age, while_apart, has_company, .. } = *report;
         let asked = Instant(now.0.saturating_sub(age.0));
-        let finding = PeerFinding { latest, asked, while_apart, until: now + REPORT_VALIDITY };
+        let finding = PeerFinding { latest, asked, while_apart, has_company, until: now + REPORT_VALIDITY };
         if self.peers.insert(from, finding).is_none_or(|known| known.latest != latest)
             && latest != self.finding()
         {
@@ -215,8 +231,16 @@ impl Gateway {
             return None;
         }
         let vouches = |peer: &PeerFinding| peer.latest == Finding::Vouches && peer.asked > self.failing_since;
-        let found = self.peers.iter().find(|(at, peer)| vouches(peer) && self.heeds(**at));
+        let found = self
+            .peers
+            .iter()
+            .find(|(at, peer)| (vouches(peer) || self.is_outnumbered_by(**at, peer)) && self.heeds(**at));
         found.map(|(at, _)| *at)
+    }
+
+    /// Whether a peer is one of two nodes that reach each other on the link, while this node reaches none.
+    fn is_outnumbered_by(&self, at: IpAddr, peer: &PeerFinding) -> bool {
+        peer.has_company && matches!(&self.company, Company::Lost { unheard } if unheard.contains(&at))
     }
 
     /// Ends the demotion if the peer that caused it no longer counts, and `has_replied` since that time.
@@ -253,7 +277,8 @@ impl Gateway {
     pub(crate) fn report(&self, now: Instant, link: impl FnOnce() -> Option<LinkId>) -> Option<Report> {
         let (latest, while_apart) = (self.finding(), self.while_apart);
         (latest != Finding::Unknown || while_apart != Finding::Unknown).then_some(())?;
-        Some(Report { link: link()?, latest, age: now.since(self.asked), while_apart })
+        let has_company = latest == Finding::Silent && self.company == Company::Present;
+        Some(Report { link: link()?, latest, age: now.since(self.asked), while_apart, has_company })
     }
 
     const fn finding(&self) -> Finding {

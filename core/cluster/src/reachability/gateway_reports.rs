@@ -16,6 +16,7 @@ const SILENT: u8 = 2;
 const VOUCHES: u8 = 4;
 const WAS_SILENT: u8 = 8;
 const VOUCHED: u8 = 16;
+const HAS_COMPANY: u8 = 32;
 
 /// Names a link, since hosts may have different names for their interfaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,6 +46,8 @@ pub(crate) struct Report {
     pub(crate) age: Duration,
     /// The finding of a pair's node from before it met its partner again.
     pub(crate) while_apart: Finding,
+    /// It cannot vouch for the gateway, but another node on the link replies to its beacons.
+    pub(crate) has_company: bool,
 }
 
 impl Finding {
@@ -67,14 +70,15 @@ impl Finding {
 
 impl Report {
     pub(crate) fn to_bytes(self) -> Vec<u8> {
-        let Self { link, latest, age, while_apart } = self;
+        let Self { link, latest, age, while_apart, has_company } = self;
         let (family, octets) = match link.address {
             IpAddr::V4(address) => (0, address.octets().to_vec()),
             IpAddr::V6(address) => (IPV6, address.octets().to_vec()),
         };
         let mut bytes = Vec::new();
         let mut out = Writer::new(&mut bytes);
-        out.u8(family | latest.flag(SILENT, VOUCHES) | while_apart.flag(WAS_SILENT, VOUCHED));
+        let company = if has_company { HAS_COMPANY } else { 0 };
+        out.u8(family | company | latest.flag(SILENT, VOUCHES) | while_apart.flag(WAS_SILENT, VOUCHED));
         out.u8(link.position);
         out.u16_le(age.0.div_ceil(1_000).try_into().unwrap_or(u16::MAX));
         out.bytes(&octets);
@@ -94,6 +98,7 @@ impl Report {
             latest: Finding::of(flags, SILENT, VOUCHES),
             age,
             while_apart: Finding::of(flags, WAS_SILENT, VOUCHED),
+            has_company: flags & HAS_COMPANY != 0,
         })
     }
 }
@@ -130,8 +135,10 @@ mod tests {
             latest: Finding::Vouches,
             age: Duration::from_millis(258),
             while_apart: Finding::Silent,
+            has_company: false,
         };
         assert_eq!(encode([report].into()), [12, 1, 2, 1, 192, 0, 2, 10]);
+        assert_eq!(encode([Report { has_company: true, ..report }].into())[0], 44);
         assert_eq!(decode(&encode([report; 20].into())).count(), 7);
     }
 

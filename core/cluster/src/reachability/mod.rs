@@ -10,6 +10,7 @@
 //! | Five probes of the [`gateway`] fail, and between two of them a peer that is missed on the link gets an answer | cut off | the rank *cut off* for that interface's groups | an answer of the gateway, or of that peer |
 //! | The same, but that peer's beacons still arrive there | unanswered | impaired for those groups | the same |
 //! | Pings show that this node is on the smaller side of its link, and no next hop answers (`beacons/dead_ports.rs`) | cut off | the rank *cut off* for those groups | a reply, or an answer of a next hop |
+//! | The same, if the other side's heartbeats do not arrive: a third node passes on that a peer has company on the link | cut off | the same | an answer of the gateway, or of that peer |
 //! | The default gateway is silent while a pair is apart | isolated | announces again only after 3 and 10 s, and resets nobody; the partner keeps what both hold | their reunion, an answer, or a minute |
 //! | The daemon has started, or a link works again (`beacons/probation.rs`) | untested | takes nothing from a peer | a reply or an answer; 2.5 s |
 //! | The host reports that its `holder-endpoint` does not listen (`host_facts/endpoint.rs`) | its text | takes nothing from a peer; impaired after 5 s | the host's next report |
