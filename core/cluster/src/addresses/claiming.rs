@@ -12,6 +12,7 @@
 //!
 //! If a `take` was accepted and only `verify` has no answer, the second wait applies, and another node must be eligible.
 //! Beside a node that is impaired for another reason, this one ranks as useless, so that the other gets its turn.
+//! After refusals it always does, unless it serves another address of the group: a node whose calls merely get no answers may still succeed.
 //!
 //! Both waits grow, so that nodes do not keep undoing each other's moves. The first is at least twice the node's last
 //! move, up to 10 minutes. Both double each time that it gives the address up, and are four times as long if another
@@ -33,6 +34,7 @@ use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
 use super::Addresses;
+use super::claims::Contender;
 use super::life_cycle::AddressState;
 use super::local::Outcome;
 use crate::api::config::AddressConfig;
@@ -122,22 +124,43 @@ impl Addresses {
         let may_leave = !settings.config.group_of(address).into_iter().any(|one| self.serves(one));
         // After an accepted `take` the address may work here, so it leaves only for a node that gets answers.
         let has_better_node = !self.claims.may_be_served(address) || peers.can_take(address);
+        let was_lost = self.claims.is_lost(address);
         self.claims.finished(cx, address, (end, output), may_leave && has_better_node);
+
+        // The host that had taken it may have announced it too.
+        if was_lost && !self.claims.is_lost(address) {
+            self.local.announce(cx, address);
+        }
     }
 
     /// Keeps a host of a divided pair from taking an address back while clients cannot reach it. It may still reach the
     /// provider, and would cut the partner's clients off each time.
+    ///
+    /// If both keep taking it, the later one in the node list pauses, and an impaired one pauses for longer. Neither can
+    /// give up altogether, since the partner may die after its `take`.
     pub(crate) fn yield_lost_claims(
         &mut self,
         now: Instant,
         quorum: &Quorum,
         seems_isolated: impl Fn(&AddressConfig) -> bool,
+        has_lost_route: impl Fn(&AddressConfig) -> bool,
     ) {
         let lists = quorum.leases().lists();
         let local = &self.local;
         self.claims.postpone_repairs(now, |address| {
             let is_unreachable = !local.is_reachable(address) && lists.rank(address) < Rank::Impaired;
             is_unreachable || local.configured(address).is_some_and(&seems_isolated)
+        });
+
+        let is_later = quorum.leases().partner().is_some_and(|partner| partner < quorum.me());
+        self.claims.postpone_contested_repairs(now, |address| {
+            if lists.rank(address).is_impaired() || local.configured(address).is_some_and(&has_lost_route) {
+                Contender::Impaired
+            } else if is_later {
+                Contender::Second
+            } else {
+                Contender::First
+            }
         });
     }
 
@@ -159,6 +182,8 @@ impl Addresses {
             let details = peers.iter().filter_map(|(_, peer)| peer.details.as_ref());
             details.flat_map(|(details, _)| &details.claims).any(|it| it.withheld && it.address == address)
         };
+        self.claims
+            .postpone_first_takes(cx.now, |address| self.services.awaits_doubtful_start(cx.now, address));
         self.claims.poll(cx, lease, is_free, failed_elsewhere);
         let changes = self.claims.take_changes()?;
         Some((changes.addresses.into_iter().collect(), Changed::OFFERS.when(changes.failures)))
@@ -180,10 +205,13 @@ impl Addresses {
                 peer.leased && calls_work && matches!(peer.lists.rank(address), Rank::Impaired | Rank::CutOff)
             })
         };
+        let serves_group =
+            |address| settings.config.group_of(address).into_iter().any(|member| self.serves(member));
         let hopeless: BTreeSet<IpAddr> = self
             .claims
             .failed()
             .filter(|address| withheld.contains(address) && has_better_node(*address))
+            .chain(self.claims.refused().filter(|address| !serves_group(*address)))
             .flat_map(|address| settings.config.group_of(address))
             .collect();
         if !hopeless.is_empty() {

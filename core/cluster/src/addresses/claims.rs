@@ -38,6 +38,7 @@ use standin_leases::{Plant, Plants};
 
 pub(super) use self::probes::HolderReports;
 use self::probes::Probes;
+pub(super) use self::progress::Contender;
 use self::progress::{Event, Progress, doubled};
 use super::serials::Serial;
 use crate::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult};
@@ -53,6 +54,8 @@ const WITHHELD: Duration = Duration::from_secs(15);
 const WITHHELD_MAX: Duration = Duration::from_secs(480);
 /// A `release` may wait this long, and run as long. It then ends while the next holder still verifies often.
 const RELEASE_WITHIN: Duration = Duration::from_secs(20);
+/// How long a `take` waits after this node's own `release`, if its calls get no answers.
+const RELEASE_ARRIVES_WITHIN: Duration = Duration::from_secs(1);
 /// One of so many calls is the one that has waited longest, if it has waited for `STARVING`.
 const FAIR_EVERY: u32 = 4;
 const STARVING: Duration = Duration::from_secs(5);
@@ -100,6 +103,9 @@ struct Penalty {
     /// Until when it is withheld, if it is: for ever while it is still here.
     until: Option<Instant>,
     problem: String,
+    /// The provider has refused its calls, so it certainly serves nobody.
+    #[cfg_attr(feature = "serde", serde(default))]
+    is_refused: bool,
 }
 
 /// The order in which calls start.
@@ -215,6 +221,7 @@ impl Claims {
         }
         let command = command.cloned();
         let was_served = known.map_or(!is_new, |known| known.progress.may_be_served());
+        let release = self.running.get(&address).filter(|call| call.action == ClaimAction::Release).copied();
         // Releasing the former claim could cut off an address that stays here.
         self.end(cx, address);
         self.releases.remove(&address);
@@ -222,7 +229,13 @@ impl Claims {
         cx.notice(Notice::Claiming { address });
         let target =
             Target { command, place: place.clone(), environment: environment(), serial: None, incarnation };
-        let progress = Progress::new(cx.now, was_served);
+        let mut progress = Progress::new(cx.now, was_served);
+        // The killed `release` may still arrive. Without answers, this node would not notice that it has overtaken `take`.
+        if let Some(release) = release
+            && self.unanswered().is_some()
+        {
+            progress.due = progress.due.max(release.started + RELEASE_ARRIVES_WITHIN);
+        }
         self.held.insert(address, Claim { target, progress, is_taken: false, is_doubted: false });
         if let Some(until) = self.penalties.get_mut(&address).and_then(|penalty| penalty.until.as_mut()) {
             *until = Instant::NEVER;
@@ -304,6 +317,34 @@ impl Claims {
         }
     }
 
+    /// The same for those that a divided pair keeps taking from each other, for longer with each loss.
+    pub(super) fn postpone_contested_repairs(
+        &mut self,
+        now: Instant,
+        contender: impl Fn(IpAddr) -> Contender,
+    ) {
+        for (address, claim) in self.held.iter_mut().filter(|(_, claim)| claim.progress.is_lost()) {
+            claim.progress.watch(now);
+            if !self.running.contains_key(address) && claim.progress.is_contested(now, contender(*address)) {
+                claim.progress.postpone_repair(now);
+            }
+        }
+    }
+
+    /// Delays the first call for `these` addresses, for a limited time.
+    pub(super) fn postpone_first_takes(&mut self, now: Instant, these: impl Fn(IpAddr) -> bool) {
+        for (address, claim) in &mut self.held {
+            if !claim.is_taken && !claim.progress.may_be_served() && these(*address) {
+                claim.progress.postpone_first_take(now);
+            }
+        }
+    }
+
+    /// Whether the provider has stopped routing a held address here, and has not confirmed its return.
+    pub(super) fn is_lost(&self, address: IpAddr) -> bool {
+        self.held.get(&address).is_some_and(|claim| claim.progress.is_lost())
+    }
+
     /// The call of an address has ended. `may_leave`: it may move although the provider has refused nothing.
     pub(crate) fn finished(
         &mut self,
@@ -372,6 +413,8 @@ impl Claims {
             Some(Event::Refused | Event::Unanswered) if !self.plants.has(Plant::RefusedClaimIsKept) => {
                 let penalty = self.penalties.entry(address).or_default();
                 penalty.problem = progress.problem.clone().unwrap_or_default();
+                self.failures_changed |= penalty.is_refused != progress.is_refused();
+                penalty.is_refused = progress.is_refused();
                 if penalty.until.replace(Instant::NEVER).is_none() {
                     penalty.times = penalty.times.saturating_add(1);
                     self.failures_changed = true;
@@ -529,6 +572,11 @@ impl Claims {
     /// The addresses that are left to other nodes.
     pub(crate) fn withheld(&self) -> impl Iterator<Item = IpAddr> {
         self.penalties.iter().filter(|(_, penalty)| penalty.until.is_some()).map(|(address, _)| *address)
+    }
+
+    /// Those among them whose `take` the provider has refused.
+    pub(crate) fn refused(&self) -> impl Iterator<Item = IpAddr> {
+        self.withheld().filter(|address| self.penalties[address].is_refused)
     }
 
     /// How the last call of an address that is here has failed, or why the address is withheld.

@@ -106,7 +106,9 @@ impl Addresses {
             self.local.poll_announcements(cx, |Placed { address, interface, .. }| {
                 let yields = self.provisional.contains(address) && is_answered(&host.other_holders, *address);
                 let waits = self.muted.contains(interface) && !self.just_acquired.contains(address);
-                quorum.leases().serves(*address) && !yields && !waits
+                // The provider sends the clients to another host, which may be a partner that holds the address too.
+                let is_lost = self.claims.is_lost(*address);
+                quorum.leases().serves(*address) && !yields && !waits && !is_lost
             });
             let queue = self.local.queue();
             self.just_acquired

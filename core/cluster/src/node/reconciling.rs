@@ -117,8 +117,12 @@ impl Node {
     #[inline(never)]
     fn poll_claims(&mut self, cx: &mut Context<'_>) {
         if self.pace.is_apart(cx, &self.quorum) {
-            self.addresses
-                .yield_lost_claims(cx.now, &self.quorum, |config| self.beacons.seems_isolated(config));
+            self.addresses.yield_lost_claims(
+                cx.now,
+                &self.quorum,
+                |config| self.beacons.seems_isolated(config),
+                |config| self.beacons.has_lost_route(config),
+            );
         }
 
         let Some((addresses, changed)) =

@@ -1,6 +1,8 @@
 //! The claim of one address that this node holds: which call is next and when, given the results so far.
 //!
 //! The address is added to the kernel first, and hooks and routes do not wait for the claim. Client resets do.
+//! The claim in turn waits, for up to 2 s, only for units that have lately failed here. If they fail again, the provider
+//! still routes the address to the former holder.
 //!
 //! | call | yes | no | unknown |
 //! |---|---|---|---|
@@ -15,7 +17,7 @@
 //! awaited.
 //!
 //! A failed `take` is followed by a `verify` if an earlier one was accepted, or if it has timed out after another
-//! unknown result: the provider may have made the move anyway.
+//! unknown result: the provider may have made the move anyway. The first refusal is followed by one too.
 //!
 //! An unverified address stays in the heartbeat's list of addresses that are still *coming*. Other nodes therefore do
 //! not count it as served in their status, history or handover. The details of failing calls travel on the streams.
@@ -43,6 +45,23 @@ const UNKNOWN_FOR: Duration = Duration::from_secs(30);
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// A move that took longer than this has probably met an outage of the provider.
 const LAST_MOVE_MAX: Duration = Duration::from_secs(300);
+/// The longest that the first `take` waits for units which have failed here before. They may need the claim to start.
+const START_AWAITED_FOR: Duration = Duration::from_secs(2);
+const START_POLLED_EVERY: Duration = Duration::from_millis(20);
+/// A claim that is lost again within this time, plus two verifications, is being taken by another holder.
+const CONTESTED_WITHIN: Duration = Duration::from_secs(2);
+/// It is shorter than [`WATCH_FOR`], so the partner notices the next `take` at once.
+const IMPAIRED_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// A host of a divided pair, in which both keep taking a claim.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Contender {
+    /// The earlier one in the node list. It never pauses.
+    First,
+    Second,
+    /// It knows that it cannot serve all clients.
+    Impaired,
+}
 
 /// `first`, doubled for each time after the first, but at most `limit`.
 pub(super) fn doubled(first: Duration, times: u32, limit: Duration) -> Duration {
@@ -118,6 +137,11 @@ pub(super) struct Progress {
     retake_at: Option<Instant>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) experience: Experience,
+    /// How often in a row the claim has been lost soon after its repair, and when it was last repaired.
+    #[cfg_attr(feature = "serde", serde(default))]
+    losses: u32,
+    #[cfg_attr(feature = "serde", serde(default))]
+    repaired: Instant,
 }
 
 impl Progress {
@@ -137,6 +161,8 @@ impl Progress {
             take_lasts: Duration::ZERO,
             retake_at: None,
             experience: Experience::default(),
+            losses: 0,
+            repaired: now,
         }
     }
 
@@ -153,6 +179,33 @@ impl Progress {
     pub(super) fn postpone_repair(&mut self, now: Instant) {
         if self.action == ClaimAction::Take && self.watch_until.is_some() && self.due <= now {
             self.due = now + AFTER_UNKNOWN;
+        }
+    }
+
+    /// Whether the provider has refused `take` often enough, and has accepted none.
+    pub(super) const fn is_refused(&self) -> bool {
+        self.attempt.refused >= TRIES && self.attempt.accepted == 0 && !self.may_be_served
+    }
+
+    /// Whether a verified address was lost, and is not verified again yet.
+    pub(super) const fn is_lost(&self) -> bool {
+        self.losses > 0 && !self.is_verified
+    }
+
+    /// Whether the address was lost repeatedly, and the pause that doubles with each of those losses is not over.
+    pub(super) fn is_contested(&self, now: Instant, contender: Contender) -> bool {
+        let pause = match contender {
+            Contender::First => return false,
+            Contender::Second => doubled(RETAKE_AFTER, self.losses, PAUSE_MAX),
+            Contender::Impaired => doubled(PAUSE_MAX, self.losses, IMPAIRED_PAUSE_MAX),
+        };
+        self.losses > 1 && now.since(self.since) < pause
+    }
+
+    /// Delays the first `take` for a moment, unless it has waited for long enough.
+    pub(super) fn postpone_first_take(&mut self, now: Instant) {
+        if self.due <= now && now.since(self.since) < START_AWAITED_FOR {
+            self.due = now + START_POLLED_EVERY;
         }
     }
 
@@ -208,6 +261,9 @@ impl Progress {
             }
             (false, ClaimResult::Yes) => {
                 self.watch_until.get_or_insert(now + WATCH_FOR);
+                if !self.is_verified {
+                    self.repaired = now;
+                }
                 (self.attempt, self.problem, self.may_be_served) = (Attempt::default(), None, true);
                 self.due = started + self.interval((started, now), options);
                 (!core::mem::replace(&mut self.is_verified, true)).then_some(Event::Verified)
@@ -216,7 +272,10 @@ impl Progress {
         };
         // A provider may reject further calls during a move, or finish one whose call was killed.
         let is_pending = self.attempt.first_accepted.is_some();
-        if take_failed && (is_pending || self.unknown > 1 && now.since(started) >= options.timeout) {
+        let has_timed_out = self.unknown > 1 && now.since(started) >= options.timeout;
+        // It may also route the address here already, although this node has lost the right to change that.
+        let is_first_refusal = result == ClaimResult::No && self.attempt.refused == 1;
+        if take_failed && (is_pending || has_timed_out || is_first_refusal) {
             self.retake_at = Some(self.due.max(now + self.spacing(now, options)));
             (self.action, self.due) = (ClaimAction::Verify, now);
         }
@@ -274,6 +333,9 @@ impl Progress {
     fn routed_elsewhere(&mut self, now: Instant, options: &ClaimOptions) -> Option<Event> {
         self.may_be_served = false;
         if core::mem::take(&mut self.is_verified) {
+            let is_repeated =
+                now.since(self.repaired) < CONTESTED_WITHIN + options.verify_after_move.times(2);
+            self.losses = if is_repeated { self.losses.saturating_add(1) } else { 1 };
             (self.action, self.due, self.since) = (ClaimAction::Take, now, now);
             return Some(Event::Lost);
         }

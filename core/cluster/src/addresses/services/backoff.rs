@@ -72,7 +72,8 @@ impl Member<'_> {
 impl Backoff {
     /// Counts a failure, and returns when to try again on this node. `may_mark`: it can count as a failed start.
     pub(super) fn fail(&mut self, now: Instant, problem: String, may_mark: bool) -> Instant {
-        let is_repeated = self.failed.replace(now).is_some_and(|last| now.since(last) < FORGOTTEN);
+        let is_repeated = self.has_failed_lately(now);
+        self.failed = Some(now);
         self.doublings = if is_repeated { (self.doublings + 1).min(4) } else { 0 };
         self.until = now + WITHHELD.times(1 << self.doublings);
         self.retry = now + if self.is_on_trial { RETRY.times(1 << self.doublings) } else { RETRY };
@@ -82,6 +83,11 @@ impl Backoff {
         }
         self.problem = Some(problem);
         self.retry
+    }
+
+    /// Whether a failure now would count as a repeated one.
+    pub(super) fn has_failed_lately(&self, now: Instant) -> bool {
+        self.failed.is_some_and(|last| now.since(last) < FORGOTTEN)
     }
 
     /// The failure was a start that took too long. If it is slow on all nodes, quick turns would let none of them finish.

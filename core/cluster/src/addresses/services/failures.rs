@@ -126,6 +126,15 @@ impl Services {
             .any(|standing| matches!(standing, Some(Standing::Due { .. } | Standing::Marked { .. })))
     }
 
+    /// Whether a unit of an address is not active yet, and has lately failed on this node.
+    pub(in crate::addresses) fn awaits_doubtful_start(&self, now: Instant, address: IpAddr) -> bool {
+        let Some(group) = self.group_of(address) else { return false };
+        self.members_of(group).any(|member| {
+            let is_doubtful = member.backoff.has_failed_lately(now) || member.backoff.failed_start.is_some();
+            is_doubtful && !member.is_check && !member.is_up
+        })
+    }
+
     /// Whether a `move` may try the service of an address here, whatever has happened before.
     pub(in crate::addresses) fn can_be_tried(&self, address: IpAddr) -> bool {
         let Some(group) = self.indices.get(&address).map(|at| &self.groups[*at]) else { return false };
