@@ -76,7 +76,7 @@ fn crash_report(burst: &Burst, crash: Crash) -> Report {
     Report { scenario: burst.scenario(None), findings: vec![finding] }
 }
 
-/// A split brain is judged as in any burst. Of other harm only a lasting outage counts, for which `triples` has its own limits.
+/// A split brain is judged as in any burst. Of other harm only a lasting outage counts, and only `triples` can excuse that.
 fn triple_report(burst: &Burst, findings: &[Finding]) -> Report {
     let mut shrinker = Shrinker::default();
     let mut first_failure = None;

@@ -56,8 +56,13 @@ impl<'l> Ideal<'l> {
 
     /// A host that could take an address, and has none of the further trouble that this client `minds`.
     pub(super) fn candidate(self, faults: &Faults, minds: Trouble) -> Option<HostId> {
+        self.candidates(faults, minds).next()
+    }
+
+    /// All such hosts.
+    pub(super) fn candidates(self, faults: &Faults, minds: Trouble) -> impl Iterator<Item = HostId> {
         let unfit = UNFIT | Trouble::REFUSAL | Trouble::UNCLAIMABLE | Trouble::WEIGHT | minds;
-        self.servers().find(|host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
+        self.servers().filter(move |host| !faults.has(*host, unfit) && self.has_quorum(faults, *host, ABSENT))
     }
 
     /// Whether a holder has no reason to stop.

@@ -34,7 +34,7 @@ pub use self::lasting::{Damage, LastingHarm};
 pub(crate) use self::record::{RECOVERY, Record};
 pub(crate) use self::rules::judge;
 pub(crate) use self::shared::Turn;
-pub(crate) use self::stays_down::{has_unimpaired_candidate, is_at_rest, patience};
+pub(crate) use self::stays_down::{candidates, is_at_rest, patience};
 use crate::daemon::Simulated;
 use crate::settings::Layout;
 

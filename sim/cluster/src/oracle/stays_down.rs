@@ -61,9 +61,9 @@ pub(crate) fn is_at_rest(record: &Record, client: &[(IpAddr, Vec<Sighting>)], no
     })
 }
 
-/// Whether some host could serve that has its own address and its default route.
-pub(crate) fn has_unimpaired_candidate(layout: &Layout, world: &World<Cluster>) -> bool {
-    Ideal(layout).candidate(&Faults::of(layout, world), Trouble::ROUTE | Trouble::WORSE).is_some()
+/// The hosts that could serve the client on the link.
+pub(crate) fn candidates(layout: &Layout, world: &World<Cluster>) -> Vec<HostId> {
+    Ideal(layout).candidates(&Faults::of(layout, world), Trouble::empty()).collect()
 }
 
 #[derive(Clone, Copy)]

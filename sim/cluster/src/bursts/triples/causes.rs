@@ -1,7 +1,7 @@
 //! Finds the cause of a triple's lasting outage in the state of its hosts, whichever faults have led there.
 //!
-//! A limit must be something that no host can observe: there is another cluster in which every host sees the same, and in which
-//! this behaviour is right. The limits of `exceptions.txt` need not meet that test, so they excuse no triple.
+//! Only what no host can observe is an excuse: there is another cluster in which every host sees the same, and in which this
+//! behaviour is right. The entries of `exceptions.txt` need not meet that test, so they excuse no triple.
 
 use std::net::IpAddr;
 
@@ -14,8 +14,8 @@ use standin_sim_engine::world::ids::{HostId, Net};
 
 use crate::beacons::Dropped;
 use crate::bursts::burst::Burst;
-use crate::bursts::exceptions;
-use crate::oracle::{Finding, has_unimpaired_candidate};
+use crate::host::systemd::UnitEvent;
+use crate::oracle::{Finding, candidates};
 use crate::provider::ProviderFault;
 use crate::settings::Layout;
 use crate::{host, provider, reach};
@@ -28,14 +28,14 @@ struct Cause {
     applies: fn(&Outage<'_>) -> bool,
 }
 
-/// `docs/simulator/bursts.md` has the whole argument for each limit.
+/// `docs/simulator/bursts.md` has the whole argument for each. Those that `exceptions.txt` lists as defects stay defects here.
 const CAUSES: [Cause; 10] = [
     Cause {
         exception: Exception {
             is_defect: false,
             name: "dead-port-without-evidence",
-            sentence: "The holder's port is dead, but no other host gets an answer on that link either, so each might be the \
-                       one that is cut off.",
+            sentence: "The holder's port is dead, but no other host gets an answer on that link either, so each might be the one \
+                       that is cut off.",
         },
         applies: |outage| outage.is_dead_port_without_evidence(),
     },
@@ -45,13 +45,13 @@ const CAUSES: [Cause; 10] = [
             name: "partner-seems-dead",
             sentence: "Nothing passes between the hosts of a pair, so one that serves badly cannot tell that it is not the last.",
         },
-        applies: |outage| outage.is_divided_pair() && !outage.is_claimed(),
+        applies: |outage| outage.is_bad_host_of_a_divided_pair(),
     },
     Cause {
         exception: Exception {
             is_defect: false,
             name: "claim-is-lost-unseen",
-            sentence: "The provider has dropped a claim that it had accepted, and has answered no call of the holder since.",
+            sentence: "The provider has dropped a claim that it had confirmed, and has answered no call of the holder since.",
         },
         applies: |outage| outage.is_claim_lost_unseen(),
     },
@@ -65,70 +65,70 @@ const CAUSES: [Cause; 10] = [
     },
     Cause {
         exception: Exception {
-            is_defect: true,
-            name: "lost-route-is-ignored",
-            sentence: "A holder that has lost its default route keeps the address unless another host hears the gateway.",
+            is_defect: false,
+            name: "no-better-host",
+            sentence: "The holder has lost its default route, but the gateway answers no other host, so those might serve \
+                       nobody.",
         },
         applies: |outage| outage.is_lost_route_without_a_voucher(),
     },
     Cause {
         exception: Exception {
-            is_defect: true,
-            name: "quorum-needs-udp",
+            is_defect: false,
+            name: "loss-without-udp",
             sentence: "While UDP is blocked and packets are lost, leases end before TCP has repeated a heartbeat.",
         },
         applies: |outage| outage.is_quorum_lost_to_retransmissions(),
     },
     Cause {
         exception: Exception {
-            is_defect: true,
-            name: "divided-pair-fights-over-a-claim",
-            sentence: "Both hosts of a divided pair take a claim from each other for ever, even one that clients cannot reach.",
+            is_defect: false,
+            name: "unanswered-take-may-have-worked",
+            sentence: "No host gets an answer from the provider, so the holder's `take` is as likely to have worked as \
+                       another's.",
         },
-        applies: |outage| outage.is_fight_over_a_claim(),
+        applies: |outage| outage.is_unclaimed_without_answers(),
     },
     Cause {
         exception: Exception {
-            is_defect: true,
-            name: "unclaimed-address-stays",
-            sentence: "A holder that cannot claim its address keeps it if every other host is impaired.",
+            is_defect: false,
+            name: "unit-dies-after-the-claim",
+            sentence: "A unit starts, and dies once its host has claimed the address. Moving the claim back takes a slow \
+                       provider's time.",
         },
-        applies: |outage| outage.is_unclaimed_beside_impaired_hosts(),
-    },
-    Cause {
-        exception: Exception {
-            is_defect: true,
-            name: "failback-repeats-a-slow-claim",
-            sentence: "Each failback to a host whose unit is broken costs a slow provider's time for a move.",
-        },
-        applies: |outage| outage.is_failback_with_a_slow_claim(),
+        applies: |outage| outage.is_slow_claim_by_a_dying_unit(),
     },
     Cause {
         exception: Exception {
             is_defect: true,
             name: "deaf-holder",
-            sentence: "A holder behind a dead port does not receive the heartbeats of the host that could serve.",
+            sentence: "A pair's holder behind a dead port does not receive the heartbeats of the host that could serve.",
         },
         applies: |outage| outage.is_deaf_holder(),
     },
+    Cause {
+        exception: Exception {
+            is_defect: true,
+            name: "failed-weighted-check-keeps-the-address",
+            sentence: "A holder whose weighted check is down keeps the address if the standby is impaired.",
+        },
+        applies: |outage| outage.is_dead_service_behind_a_weight(),
+    },
 ];
 
-/// The limit or known defect that has caused the lasting outage of a shrunk triple.
+/// The cause of a shrunk triple's lasting outage, if no host can observe it.
 pub(in crate::bursts) fn explain(burst: &Burst, finding: &Finding) -> Option<Exception> {
     let player = burst.replay();
     let outage = Outage {
         layout: player.layout(),
         world: player.world(),
         address: finding.address?,
-        last_server: finding.holder,
+        candidates: candidates(player.layout(), player.world()),
     };
-    if let Some(cause) = CAUSES.iter().find(|cause| (cause.applies)(&outage)) {
-        return Some(cause.exception);
+    if outage.candidates.is_empty() {
+        return None;
     }
-
-    let mut defects = exceptions::all().iter().filter(|entry| entry.exception.is_defect);
-    let defect = defects.find(|entry| entry.cases.iter().any(|case| case.matches(burst, finding)))?;
-    Some(defect.exception)
+    CAUSES.iter().find(|cause| (cause.applies)(&outage)).map(|cause| cause.exception)
 }
 
 /// A cluster at the end of a lasting outage.
@@ -136,7 +136,8 @@ struct Outage<'a> {
     layout: &'a Layout,
     world: &'a World<Cluster>,
     address: IpAddr,
-    last_server: Option<HostId>,
+    /// The hosts that could serve the client on the link.
+    candidates: Vec<HostId>,
 }
 
 impl Outage<'_> {
@@ -157,10 +158,27 @@ impl Outage<'_> {
         self.is_on_the_link(host) && host::faults(self.world, host).dropped_beacons != Dropped::All
     }
 
+    fn has_address_and_route(&self, host: HostId) -> bool {
+        reach::has_own_address(self.world, host, &self.layout.interfaces[0])
+            && !host::faults(self.world, host).lacks_default_route
+    }
+
     fn hears_the_gateway(&self, host: HostId) -> bool {
         self.is_on_the_link(host)
             && reach::reaches_gateway(self.layout, self.world, host)
-            && reach::has_own_address(self.world, host, &self.layout.interfaces[0])
+            && self.has_address_and_route(host)
+    }
+
+    fn could_serve_all_clients(&self, host: HostId) -> bool {
+        self.candidates.contains(&host) && self.has_address_and_route(host)
+    }
+
+    fn has_unimpaired_candidate(&self) -> bool {
+        self.candidates.iter().any(|host| self.has_address_and_route(*host))
+    }
+
+    fn is_pair(&self) -> bool {
+        self.world.members().count() == 2
     }
 
     fn is_dead_port_without_evidence(&self) -> bool {
@@ -175,7 +193,7 @@ impl Outage<'_> {
             && self.world.members().filter(|host| self.exchanges_beacons(*host)).count() < 2
     }
 
-    fn is_divided_pair(&self) -> bool {
+    fn is_bad_host_of_a_divided_pair(&self) -> bool {
         let [one, other] = self.holders()[..] else { return false };
         let has_node_address = |host| self.world.host(host).kernel.usable(self.layout.address(host));
         let network = self.world.network();
@@ -183,7 +201,9 @@ impl Outage<'_> {
             && has_node_address(other)
             && (network.open(Net::Private, one, other) || network.open(Net::Private, other, one));
         let has_beacons = self.exchanges_beacons(one) && self.exchanges_beacons(other);
-        self.world.members().count() == 2 && !has_heartbeats && !has_beacons
+        // A claim can only be fought over, and that must cost no client an answer if both hosts are sound.
+        let are_both_sound = self.could_serve_all_clients(one) && self.could_serve_all_clients(other);
+        self.is_pair() && !has_heartbeats && !has_beacons && !(self.is_claimed() && are_both_sound)
     }
 
     fn is_claim_lost_unseen(&self) -> bool {
@@ -194,7 +214,7 @@ impl Outage<'_> {
             return false;
         };
         let answer = calls[last_answered];
-        let is_confirmed = answer.action != ClaimAction::Release && answer.result == ClaimResult::Yes;
+        let is_confirmed = answer.action == ClaimAction::Verify && answer.result == ClaimResult::Yes;
         let has_asked_since = last_answered + 1 < calls.len();
         // If it were routed to another host, that one could find out.
         is_confirmed && has_asked_since && provider.routes_to(self.address).is_none()
@@ -205,63 +225,75 @@ impl Outage<'_> {
         let stopped = &host::faults(self.world, holder).stopped;
         let mut checks = self.layout.files[0].checks.iter();
         checks.any(|check| check.serve_last && stopped.contains(&check.name))
-            && !has_unimpaired_candidate(self.layout, self.world)
+            && !self.has_unimpaired_candidate()
+    }
+
+    fn is_dead_service_behind_a_weight(&self) -> bool {
+        let [holder] = self.holders()[..] else { return false };
+        let faults = host::faults(self.world, holder);
+        let mut weighted = self.layout.files[0].addresses.iter().flat_map(|address| address.weights.keys());
+        weighted.any(|check| faults.stopped.contains(check) || faults.checks.contains_key(check))
+            && !self.has_unimpaired_candidate()
     }
 
     fn is_lost_route_without_a_voucher(&self) -> bool {
         let [holder] = self.holders()[..] else { return false };
         self.world.client_served_by(self.address) == Some(holder)
             && host::faults(self.world, holder).lacks_default_route
-            && self.world.members().all(|host| host == holder || !self.hears_the_gateway(host))
+            && !self.candidates.iter().any(|host| self.hears_the_gateway(*host))
     }
 
     fn is_quorum_lost_to_retransmissions(&self) -> bool {
+        !self.is_pair() && self.candidates.iter().all(|host| self.has_only_lossy_streams(*host))
+    }
+
+    /// Whether all heartbeats of a host need a TCP connection that loses packets.
+    fn has_only_lossy_streams(&self, host: HostId) -> bool {
+        let network = self.world.network();
         let blocks_udp =
             |host| self.world.firewall(host).is_some_and(|rule| rule.only == Some(IpProtocol::Udp));
-        let loses_packets = |host| self.world.network().weather(Net::Private, host, host).loss_ppm > 0;
-        let Some(holder) = self.last_server else { return false };
-        let is_peer = |host: &HostId| {
-            *host != holder
-                && self.world.host(*host).brisk()
-                && self.world.host(*host).kernel.usable(self.layout.address(*host))
-                && self.world.network().open(Net::Private, holder, *host)
-                && self.world.network().open(Net::Private, *host, holder)
-        };
-        let is_lossy_stream = |peer: &HostId| {
-            (blocks_udp(holder) || blocks_udp(*peer)) && (loses_packets(holder) || loses_packets(*peer))
+        let loses_packets = |host| network.weather(Net::Private, host, host).loss_ppm > 0;
+        let is_peer = |peer: &HostId| {
+            *peer != host
+                && self.world.host(*peer).brisk()
+                && self.world.host(*peer).kernel.usable(self.layout.address(*peer))
+                && network.open(Net::Private, host, *peer)
+                && network.open(Net::Private, *peer, host)
         };
 
-        let peers = Vec::from_iter(self.world.members().filter(is_peer));
-        self.world.members().count() > 2 && !peers.is_empty() && peers.iter().all(is_lossy_stream)
+        let mut peers = self.world.members().filter(is_peer);
+        peers.all(|peer| {
+            (blocks_udp(host) || blocks_udp(peer)) && (loses_packets(host) || loses_packets(peer))
+        })
     }
 
-    fn is_unclaimed_beside_impaired_hosts(&self) -> bool {
+    fn is_unclaimed_without_answers(&self) -> bool {
         let [holder] = self.holders()[..] else { return false };
-        let seems_sound = |host: HostId| {
-            let faults = host::faults(self.world, host);
-            !self.layout.files[0].only_votes(self.layout.address(host))
-                && faults.provider.is_none()
-                && faults.checks.is_empty()
-                && faults.stopped.is_empty()
-                && !faults.lacks_default_route
-                && self.hears_the_gateway(host)
+        let lacks_answers = |host: HostId| {
+            let fault = host::faults(self.world, host).provider;
+            matches!(fault, Some(ProviderFault::Throttles | ProviderFault::Hangs))
         };
 
-        let fault = host::faults(self.world, holder).provider;
-        matches!(fault, Some(ProviderFault::Refuses | ProviderFault::Throttles))
+        lacks_answers(holder)
             && host::provider(self.world).routes_to(self.address) != Some(holder)
-            && !self.world.members().any(seems_sound)
+            && self.candidates.iter().copied().all(lacks_answers)
     }
 
-    fn is_failback_with_a_slow_claim(&self) -> bool {
+    fn is_slow_claim_by_a_dying_unit(&self) -> bool {
         let is_slow = |host: HostId| {
             let fault = host::faults(self.world, host).provider;
             matches!(fault, Some(ProviderFault::Slow(_) | ProviderFault::Late(_) | ProviderFault::Busy(_)))
         };
+        let has_dying_unit = |host: HostId| {
+            host::faults(self.world, host)
+                .units
+                .values()
+                .any(|fault| matches!(fault, UnitEvent::DiesAfter(_)))
+        };
         let has_broken_host_claimed = host::provider(self.world).calls.iter().any(|call| {
             call.action == ClaimAction::Take
                 && self.world.now().since(call.started) < RECENT
-                && !host::faults(self.world, call.host).units.is_empty()
+                && has_dying_unit(call.host)
         });
         has_broken_host_claimed && self.world.members().any(is_slow)
     }
@@ -272,10 +304,6 @@ impl Outage<'_> {
         let is_unheard = |host: HostId| {
             network.open(Net::Private, holder, host) && !network.open(Net::Private, host, holder)
         };
-        !reach::reaches_client(self.world, holder) && self.world.members().any(is_unheard)
-    }
-
-    fn is_fight_over_a_claim(&self) -> bool {
-        self.is_claimed() && self.world.members().count() == 2 && self.holders().len() == 2
+        self.is_pair() && !reach::reaches_client(self.world, holder) && self.world.members().any(is_unheard)
     }
 }
