@@ -98,12 +98,6 @@ impl Beacons {
         !config.interfaces.is_empty() && config.interfaces.iter().all(is_silent)
     }
 
-    /// Whether the host has lost its default route on a link of an address, even if no peer has done better.
-    pub(crate) fn has_lost_route(&self, config: &AddressConfig) -> bool {
-        let mut links = config.interfaces.iter().filter_map(|name| self.links.get(name));
-        links.any(|link| link.default_route.may_be_lost() && link.gateway.lacks_default_route())
-    }
-
     /// The host has stopped listening, and may have `heard` a neighbour on an interface.
     pub(crate) fn listening_ended(&mut self, now: Instant, heard: Option<&str>) {
         self.isolation.is_listening = false;

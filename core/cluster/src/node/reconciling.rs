@@ -121,7 +121,7 @@ impl Node {
                 cx.now,
                 &self.quorum,
                 |config| self.beacons.seems_isolated(config),
-                |config| self.beacons.has_lost_route(config),
+                |config| self.beacons.lost_route_for(config).is_some(),
             );
         }
 
