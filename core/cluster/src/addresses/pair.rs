@@ -5,7 +5,7 @@
 //! stay with the host that has their connections.
 //!
 //! A node whose gateway is silent too is probably the one that is cut off. All its addresses on that link are provisional,
-//! and it repeats an announcement there only twice.
+//! and it repeats an announcement there only twice, unless its uplink returns.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -24,6 +24,7 @@ use crate::context::Context;
 use crate::host_facts::HostFacts;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
+use crate::reachability::gateway::MEETS_WITHIN;
 use crate::transport::peers::Peers;
 
 /// If no other host has answered for this long, the partner is down and the clients are this node's.
@@ -138,6 +139,11 @@ impl Addresses {
             }
             true
         });
+        for address in self.muted_after_repair(cx.now) {
+            self.taken_over.insert(address, (cx.now, 0));
+            due.push(address);
+        }
+
         for address in due {
             let yields = is_answered(&host.other_holders, address) || partner_keeps(address);
             if self.is_muted(address) && quorum.leases().serves(address) && !yields {
@@ -145,6 +151,25 @@ impl Addresses {
                 self.local.announce(cx, address);
             }
         }
+    }
+
+    /// The muted addresses whose uplink has just returned, without the partner being heard. No client has received their
+    /// announcements, so they count as taken over now.
+    fn muted_after_repair(&self, now: Instant) -> Vec<IpAddr> {
+        let mut addresses = Vec::new();
+        for interface in &self.muted {
+            let Some(repaired) = self.local.last_repair(interface) else { continue };
+            if !(MEETS_WITHIN..MUTED_REPEATS[0]).contains(&now.since(repaired)) {
+                continue;
+            }
+
+            for place in self.local.held().filter(|place| place.interface == *interface) {
+                if self.taken_over.get(&place.address).is_none_or(|(acquired, _)| *acquired < repaired) {
+                    addresses.push(place.address);
+                }
+            }
+        }
+        addresses
     }
 
     /// Other hosts have begun to answer for addresses of this node, or have stopped.

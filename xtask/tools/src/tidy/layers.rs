@@ -100,6 +100,7 @@ const TABLE: &[Row] = &[
             CLUSTER_SHARED,
             &[
                 "cluster::reachability::family",
+                "cluster::reachability::gateway",
                 "cluster::reachability::own_addresses",
                 "cluster::reachability::verdict",
             ],
