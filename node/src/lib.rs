@@ -11,32 +11,36 @@
 compile_error!("madsim knows no daemon: build with --no-default-features");
 
 #[cfg(feature = "tokio")]
-#[doc(hidden)]
-pub mod cli;
+mod checks;
 pub mod clock;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
-pub mod cluster;
-#[cfg(feature = "tokio")]
-mod config;
+pub mod command;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
-pub mod ctdb;
+pub mod config;
 #[cfg(feature = "tokio")]
-mod ctdb_tools;
+mod control;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
-pub mod gossip;
+pub mod daemon;
 #[cfg(feature = "tokio")]
 #[doc(hidden)]
 pub mod net;
 #[cfg(feature = "tokio")]
 mod os;
+#[cfg(feature = "tokio")]
+mod recorder;
 #[cfg(test)]
 #[cfg(feature = "tokio")]
 mod reference_pages;
+#[cfg(feature = "tokio")]
+mod report;
 #[doc(hidden)]
 pub mod runtime;
+#[cfg(feature = "tokio")]
+#[doc(hidden)]
+pub mod state_files;
 
 #[cfg(any(feature = "tokio", madsim))]
 pub use self::runtime::{driver, links, streams};

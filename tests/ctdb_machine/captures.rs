@@ -14,7 +14,7 @@ use standin_ctdb::wire::{
     encode_message, encode_reply, encode_request,
 };
 
-use crate::recordings::{self, hex, of_ctdb};
+use crate::captured_packets::{self, hex, of_ctdb};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
@@ -24,7 +24,7 @@ fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
         let mut last_request = None;
         for entry in &of_ctdb(part) {
             let name = entry["name"].as_str().unwrap();
-            let frame = recordings::bytes(entry);
+            let frame = captured_packets::bytes(entry);
             let pdu = Pdu::decode(&frame).unwrap_or_else(|error| panic!("{name}: {error}"));
             let asked = match pdu.body {
                 Body::ControlRequest(request) => {
@@ -246,7 +246,7 @@ fn interfaces(interfaces: &[Interface]) -> Vec<Value> {
 
 #[test]
 fn recorded_packets_survive_any_cut_of_their_stream() {
-    let frames: Vec<_> = of_ctdb("node_node").iter().map(recordings::bytes).collect();
+    let frames: Vec<_> = of_ctdb("node_node").iter().map(captured_packets::bytes).collect();
     let stream = frames.concat();
     for size in [1, 7, 40, 1448, stream.len()] {
         let mut buffer = FrameBuffer::<NodeFraming>::new();
@@ -269,7 +269,7 @@ fn every_recorded_event_packet_decodes_to_its_fields_and_encodes_to_its_bytes() 
     assert_eq!(packets.len(), 8);
     for entry in &packets {
         let name = entry["name"].as_str().unwrap();
-        let bytes = recordings::bytes(entry);
+        let bytes = captured_packets::bytes(entry);
         let (fields, encoded) = if name.ends_with(".request") {
             let packet = EventPacket::<EventRequest>::from_bytes(&bytes).unwrap();
             (event_request_shape(&packet), packet.to_bytes())

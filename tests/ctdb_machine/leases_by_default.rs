@@ -6,7 +6,7 @@ use standin_ctdb::config::Config;
 use standin_ctdb::types::{Pnn, RunState};
 use standin_ctdb::{NoLeases, Order};
 use standin_leases::timing::Timing;
-use standin_test_cluster::Host;
+use standin_memory_cluster::Host;
 
 use super::test_cluster::{FOUR, SECOND, TestCluster};
 

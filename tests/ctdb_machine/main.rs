@@ -1,5 +1,7 @@
 //! The CTDB machine, packet by packet and against recordings of ctdbd.
 
+#[path = "../captured_packets.rs"]
+mod captured_packets;
 mod captures;
 mod control_regressions;
 mod daemon_info;
@@ -10,8 +12,6 @@ mod leases_by_default;
 mod nodes_files;
 mod obsolete_peers;
 mod recorded_packets;
-#[path = "../recordings.rs"]
-mod recordings;
 mod recovery_steps;
 mod stock_leader;
 mod test_cluster;

@@ -9,7 +9,7 @@ use standin_ctdb::notice::Notice;
 use standin_leases::Member;
 use standin_leases::message::Message;
 use standin_leases::timing::Timing;
-use standin_test_cluster::address;
+use standin_memory_cluster::address;
 
 use super::test_cluster::{FOUR, SECOND, TestCluster};
 

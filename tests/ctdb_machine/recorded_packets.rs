@@ -6,7 +6,7 @@
 
 use std::mem::discriminant;
 
-use crate::recordings;
+use crate::captured_packets;
 use crate::test_cluster::client::Client;
 use crate::test_cluster::{PATIENCE, SECOND, TestCluster};
 use serde_json::Value;
@@ -82,9 +82,9 @@ impl Packet {
 fn recorded(part: &str) -> Vec<Packet> {
     let packet = |entry: &Value| {
         let text = |field: &str| entry[field].as_str().unwrap().to_owned();
-        Packet { name: text("name"), direction: text("direction"), bytes: recordings::bytes(entry) }
+        Packet { name: text("name"), direction: text("direction"), bytes: captured_packets::bytes(entry) }
     };
-    recordings::of_ctdb(part).iter().map(packet).collect()
+    captured_packets::of_ctdb(part).iter().map(packet).collect()
 }
 
 /// Three nodes that serve the recording's addresses.

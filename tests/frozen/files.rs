@@ -1,7 +1,7 @@
 //! Files of format 1, as the first `standind` that had each wrote them, open whole.
 
 use standin_gossip::nodes_conf::NodesConf;
-use standin_node::ctdb::moves;
+use standin_node::state_files::ctdb_moves;
 
 /// Written by `23d65c6`: a witness that has voted in a failover.
 #[test]
@@ -13,7 +13,7 @@ fn a_state_file_of_format_1_opens_whole() {
 /// Written by `46ad6a15`: a start, a drain and a lost cable.
 #[test]
 fn a_record_of_moves_of_format_1_opens_whole() {
-    let told: Vec<_> = moves::parse(include_bytes!("files/moves.json"))
+    let told: Vec<_> = ctdb_moves::parse(include_bytes!("files/moves.json"))
         .iter()
         .map(|one| format!("{} {} {:?} {:?} {}", one.time, one.address, one.from, one.to, one.why))
         .collect();

@@ -11,14 +11,14 @@ use standin_gossip::wire::{
     push_publish, push_update,
 };
 
-use crate::recordings::{self, hex, of_redis};
+use crate::captured_packets::{self, hex, of_redis};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
     let mut seen = Vec::new();
     for recorded in &of_redis() {
         let name = recorded["name"].as_str().unwrap();
-        let frame = recordings::bytes(recorded);
+        let frame = captured_packets::bytes(recorded);
         assert_eq!(recorded["length"], frame.len(), "{name}");
         let packet = Packet::read(&frame).unwrap_or_else(|why| panic!("{name}: {why}"));
         assert_eq!(fields(&packet, frame.len()), recorded["decoded"], "{name}");
@@ -31,7 +31,7 @@ fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
 
 #[test]
 fn the_recorded_packets_are_a_stream() {
-    let frames: Vec<_> = of_redis().iter().map(recordings::bytes).collect();
+    let frames: Vec<_> = of_redis().iter().map(captured_packets::bytes).collect();
     let stream = frames.concat();
     let mut buffer = FrameBuffer::<Bus>::new();
     let mut read = Vec::new();

@@ -11,7 +11,7 @@ use standin_gossip::notice::{Notice, PacketProblem, UnknownFeature};
 use standin_gossip::types::{Epoch, NodeFlags, NodeId};
 use standin_gossip::wire::{Body, Kind, PAUSED, Packet};
 
-use super::recordings;
+use super::captured_packets;
 use super::test_node::TestNode;
 
 /// The cluster at epoch 20, as its receiver would have saved it.
@@ -30,12 +30,12 @@ struct Golden(Vec<Value>);
 
 impl Golden {
     fn load() -> Self {
-        Self(recordings::of_redis())
+        Self(captured_packets::of_redis())
     }
 
     /// A packet by its number.
     fn bytes(&self, number: u64) -> Vec<u8> {
-        recordings::bytes(self.0.iter().find(|packet| packet["n"] == number).unwrap())
+        captured_packets::bytes(self.0.iter().find(|packet| packet["n"] == number).unwrap())
     }
 
     /// The whole name that begins like this.

@@ -7,7 +7,7 @@ use standin_core::host::{self, Placed};
 use standin_core::machine::{Depth, Effect, Input, Machine as _, Outbox, Why};
 use standin_core::time::Instant;
 use standin_ctdb_tools::WithCtdbTools;
-use standin_test_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
+use standin_memory_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
 
 /// The first host's notices.
 #[derive(Clone, Default)]

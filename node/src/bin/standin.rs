@@ -1,5 +1,5 @@
 //! The command `standin`.
 
 fn main() -> std::process::ExitCode {
-    standin_node::cli::standin::main()
+    standin_node::command::main::main()
 }

@@ -1,5 +1,5 @@
 //! The daemon `standind`.
 
 fn main() -> std::process::ExitCode {
-    standin_node::cli::standind::main()
+    standin_node::daemon::main::main()
 }

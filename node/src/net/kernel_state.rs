@@ -18,12 +18,12 @@ use nix::libc::{self, NETLINK_ROUTE};
 use nix::sys::socket::{MsgFlags, recv, setsockopt, sockopt};
 use tokio::sync::{Mutex, Notify, OwnedMutexGuard};
 
-use super::address_settings::AddressSettings;
-use super::link_layers::reported_blocked;
+use super::addresses::address_settings::AddressSettings;
+use super::addresses::link_layers::reported_blocked;
+use super::fence::packet_fence::FencedInterfaces;
 use super::netlink::{
     ANSWER_BYTES, LINK_HEADER, Link, Message, Netlink, flags, local, messages, peer, read_address, subscribe,
 };
-use super::packet_fence::FencedInterfaces;
 use crate::os::thread_pool::spawn_blocking;
 
 /// Datagrams read before others have their turn.

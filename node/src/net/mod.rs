@@ -1,17 +1,13 @@
 //! The kernel's side of addresses: put on and taken off, watched, announced.
 //!
-//! Reading order: `kernel_state` (what the kernel has), `netlink_monitor` (that as facts), `addresses` (put on, taken
-//! off), `netlink` (how the kernel is asked), `request_thread` (where that may take its time), `arp`, `ndp` and `tickle` (packets as bytes),
-//! `raw_sockets` (sent), `tcp_sockets` (connections listed), `tcp_kill` (ended), `connection_watch` (tracked),
-//! `tickle_thread` (their clients reset), `conntrack` (translated and firewalled ones),
-//! `duplicate_address` (who else has an address of
-//! ours), `holder_search` (who has one that is not), `packet_fence` (what the kernel lets pass), [`routes`] (what comes with an address),
-//! `address_filter` (which ARP packets and advertisements wake the daemon),
-//! `beacon_socket` (beacons sent and received), `next_hops` and `gateways` (whether they answer), `neighbours` (whether anybody is heard), `vrfs`,
-//! `router_probe` (whether a router reaches the floating addresses), `local_routes` (those that defeat the fence),
-//! `uplinks` and `link_layers` (interfaces that clients cannot reach), `link_scope` (link-local addresses),
-//! `guard` (the process that removes addresses when the daemon dies), `guard_instructions` and `orphaned_guards`,
-//! `unix_sockets` (who is behind one), `fence` (which of the two a host uses).
+//! | module | job |
+//! |---|---|
+//! | `addresses` | adds, removes and watches addresses, and judges their interfaces |
+//! | [`fence`] | the guard and the packet fence, which silence addresses after their lease |
+//! | `neighbours` | ARP and neighbour discovery: announcements, other holders, beacons and probes of routers |
+//! | `connections` | lists, tracks and resets TCP connections |
+//! | [`routes`] | the routes and rules that come with an address; gateways and other programs' routes |
+//! | `netlink`, `kernel_state`, `raw_sockets`, `checksum` | what those share: requests to the kernel, its reports, and raw packets |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -30,60 +26,31 @@ use tokio::task::AbortHandle;
 use crate::clock::Clock;
 use crate::os::mutex::lock;
 
-mod address_filter;
-mod address_settings;
-mod addresses;
-pub(crate) mod announcements;
-mod arp;
-pub(crate) mod beacon_socket;
+pub(crate) mod addresses;
 pub(crate) mod checksum;
-pub(crate) mod connection_watch;
-pub(crate) mod conntrack;
+pub(crate) mod connections;
 #[cfg(test)]
 mod ctdbd_frames;
-mod duplicate_address;
 pub mod fence;
-pub(crate) mod gateways;
-pub mod guard;
-pub(crate) mod guard_instructions;
-pub(crate) mod guard_supervisor;
-mod guests;
-mod holder_search;
 mod kernel_state;
-mod link_layers;
-pub(crate) mod link_scope;
-pub(crate) mod local_routes;
-mod ndp;
 pub(crate) mod neighbours;
 mod netlink;
-mod netlink_monitor;
-mod next_hops;
-mod orphaned_guards;
-pub(crate) mod packet_fence;
-pub(crate) mod port_probe;
-pub(crate) mod priority;
 mod raw_sockets;
-mod request_thread;
-pub(crate) mod router_probe;
 pub mod routes;
-mod tcp_kill;
-mod tcp_sockets;
-mod tickle;
-pub(crate) mod tickle_thread;
-mod unix_sockets;
-pub(crate) mod uplinks;
-pub(crate) mod vrfs;
 
+pub use addresses::netlink_monitor::facts_of;
+use addresses::request_thread::{Request, RequestThread};
 pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses, share_network};
-pub use duplicate_address::{OtherHolder, sender as arp_sender};
+use addresses::{netlink_monitor, uplinks, vrfs};
+pub(crate) use connections::tcp_kill::Which;
+pub use connections::tcp_sockets::connections_in;
+pub(crate) use connections::tcp_sockets::warning as socket_diagnostics_warning;
+use connections::{tcp_kill, tcp_sockets, tickle};
+use fence::packet_fence::FencedInterfaces;
 pub(crate) use kernel_state::Kernel;
 use kernel_state::KernelState;
-pub use netlink_monitor::facts_of;
-use packet_fence::FencedInterfaces;
-use request_thread::{Request, RequestThread};
-pub(crate) use tcp_kill::Which;
-pub use tcp_sockets::connections_in;
-pub(crate) use tcp_sockets::warning as socket_diagnostics_warning;
+use neighbours::duplicate_address;
+pub use neighbours::duplicate_address::{OtherHolder, sender as arp_sender};
 
 /// How long [`Net::add`] waits for an IPv6 address. Another program may have removed it at once.
 const USABLE_WAIT_MAX: Duration = Duration::from_secs(1);

@@ -22,7 +22,7 @@ use nix::sys::time::{TimeVal, time_t};
 use standin_core::address_options::AddressOptions;
 use standin_core::host::Placed;
 
-use super::link_layers::{Layers, find};
+use super::addresses::link_layers::{Layers, find};
 
 /// Longest answer the kernel gives in one piece.
 pub(super) const ANSWER_BYTES: usize = 64 * 1024;

@@ -9,6 +9,7 @@ mod queue;
 pub(crate) mod stderr;
 #[cfg(test)]
 mod surface;
+mod targets;
 
 use std::env;
 use std::fs::{File, OpenOptions};
@@ -33,6 +34,7 @@ use tracing_subscriber::{Layer, Registry};
 
 use self::journal::{Entries, Journal};
 use self::queue::{DROPPED, Queue};
+use self::targets::Filter;
 use crate::os::syslog::Syslog;
 
 /// How long an exiting process waits for its last lines to be written.
@@ -125,7 +127,7 @@ pub enum Form {
 /// Changes the log level while the daemon runs.
 #[derive(Debug)]
 pub struct LevelControl {
-    filter: Handle<Targets, Registry>,
+    filter: Handle<Filter, Registry>,
     level: Level,
     file: Option<LogFile>,
 }
@@ -143,7 +145,7 @@ impl LevelControl {
         if std::mem::replace(&mut self.level, level) == level {
             return;
         }
-        if let Err(error) = self.filter.reload(only(level)) {
+        if let Err(error) = self.filter.reload(Filter(only(level))) {
             tracing::warn!(%error, "cannot change the log level");
         }
     }
@@ -167,7 +169,7 @@ pub(crate) fn begin(to: To, form: Form, level: Level) -> LevelControl {
     let filter = told.as_deref().map(str::parse::<Targets>);
     let wrong = matches!(filter, Some(Err(_)));
     let filter = filter.and_then(Result::ok).unwrap_or_else(|| only(level));
-    let (filter, handle) = reload::Layer::new(filter);
+    let (filter, handle) = reload::Layer::new(Filter(filter));
     let file = if let To::File(file) = &to { Some(file.clone()) } else { None };
     let lines = match to {
         To::Stderr => to_stderr(form),
@@ -228,7 +230,7 @@ fn flush() {
 }
 
 /// What writes lines, behind the filter.
-type Lines = Box<dyn Layer<Layered<reload::Layer<Targets, Registry>, Registry>> + Send + Sync>;
+type Lines = Box<dyn Layer<Layered<reload::Layer<Filter, Registry>, Registry>> + Send + Sync>;
 
 fn to_stderr(form: Form) -> Lines {
     let decoration = if io::stderr().is_terminal() { Decoration::Coloured } else { Decoration::Plain };

@@ -8,6 +8,7 @@ pub(crate) mod instance;
 pub(crate) mod launcher;
 pub(crate) mod lockfile;
 pub(crate) mod log;
+pub(crate) mod manual;
 pub(crate) mod mutex;
 pub(crate) mod ownership;
 pub(crate) mod privileges;

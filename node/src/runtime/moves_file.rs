@@ -25,7 +25,7 @@ use crate::os::blocking;
 use crate::os::mutex::lock;
 
 /// Moves that are kept.
-pub const KEPT: usize = 1000;
+pub(crate) const KEPT: usize = 1000;
 /// Batches that may wait for the disk.
 const WAITING: usize = 64;
 /// How long a starting daemon waits for the history.

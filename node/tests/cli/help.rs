@@ -5,7 +5,7 @@ mod examples;
 
 use std::process::Command;
 
-use standin_node::cli::{standin, standind};
+use standin_node::{command, daemon};
 use standin_testbed::CommandOutput;
 
 use crate::common::folder::Folder;
@@ -13,8 +13,8 @@ use crate::{STANDIN, STANDIND};
 
 #[test]
 fn every_command_has_valid_examples() {
-    examples::check(standin::command());
-    examples::check(standind::command());
+    examples::check(command::main::command());
+    examples::check(daemon::main::command());
 }
 
 #[test]

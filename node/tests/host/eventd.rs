@@ -13,7 +13,7 @@ use standin_core::bytes::{Reader, Wire};
 use standin_ctdb::types::RequestId;
 use standin_ctdb::wire::Text;
 use standin_ctdb::wire::eventd::{EventPacket, EventReply, EventRequest, EventStatus};
-use standin_node::ctdb::eventd::serve;
+use standin_node::daemon::ctdb::eventd::serve;
 use standin_node::runtime::jobs::scripts::{Scripts, Setting};
 use standin_node::streams::socket_file::SocketFile;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -10,7 +10,7 @@ use std::{env, thread};
 
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getsid};
-use standin_node::net::guard::Guard;
+use standin_node::net::fence::guard::Guard;
 use standin_testbed::test_network::{cable, in_namespace, ip, shown, wait_until, wait_until_safe};
 
 use super::common::process::{Process, runs};

@@ -11,9 +11,9 @@ use standin_ctdb::Ctdb;
 use standin_ctdb::config::Config;
 use standin_ctdb::notice::Notice;
 use standin_ctdb::types::{Pnn, RecoveryMode, RunState};
+use standin_memory_cluster::{Host, address};
 use standin_node::clock::Clock;
 use standin_node::driver::{Driver, HostEvent};
-use standin_test_cluster::{Host, address};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::sleep;
 

@@ -8,8 +8,8 @@ use standin_core::machine::JobId;
 use standin_core::time::Duration;
 use standin_ctdb::Ctdb;
 use standin_ctdb::notice::Notice;
+use standin_memory_cluster::Host;
 use standin_node::driver::{ClockFacts, HostEvent, HostOps};
-use standin_test_cluster::Host;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
 

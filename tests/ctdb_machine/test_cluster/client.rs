@@ -6,7 +6,7 @@ use standin_ctdb::wire::{
     Asked, Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, Tunnel, encode_message,
     encode_request,
 };
-pub(crate) use standin_test_cluster::Client;
+pub(crate) use standin_memory_cluster::Client;
 
 use super::{PATIENCE, SECOND, TestCluster, encoded};
 

@@ -14,20 +14,20 @@ use standin_ctdb::Ctdb;
 use standin_ctdb::config::Config;
 use standin_ctdb::notice::Notice;
 use standin_ctdb::types::{Generation, NodeFlags, Pnn, RecoveryMode, RunState};
-pub(crate) use standin_test_cluster::SECOND;
-use standin_test_cluster::address;
+pub(crate) use standin_memory_cluster::SECOND;
+use standin_memory_cluster::address;
 
 use self::node_messages::NodeMessages;
 
 #[derive(Clone)]
 pub(crate) struct TestCluster {
-    cluster: standin_test_cluster::TestCluster<Ctdb, NodeMessages>,
+    cluster: standin_memory_cluster::TestCluster<Ctdb, NodeMessages>,
     /// Numbers the clients' questions.
     asked: u32,
 }
 
 impl Deref for TestCluster {
-    type Target = standin_test_cluster::TestCluster<Ctdb, NodeMessages>;
+    type Target = standin_memory_cluster::TestCluster<Ctdb, NodeMessages>;
     fn deref(&self) -> &Self::Target {
         &self.cluster
     }
@@ -50,7 +50,7 @@ impl TestCluster {
     pub(crate) fn open_each(scripted: usize, public: &str, configs: &[Config]) -> Self {
         let nodes: String = (0..configs.len()).map(|host| format!("{}\n", address(host))).collect();
         let files = [("nodes", &nodes[..]), ("public_addresses", public)];
-        let mut cluster = standin_test_cluster::TestCluster::new(NodeMessages::default());
+        let mut cluster = standin_memory_cluster::TestCluster::new(NodeMessages::default());
         (0..scripted).for_each(|_| cluster.add_scripted(PortId(0), 4379));
         for (host, config) in configs.iter().enumerate().skip(scripted) {
             let config = Config { listen: Some(address(host)), ..config.clone() };

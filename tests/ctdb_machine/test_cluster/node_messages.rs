@@ -10,7 +10,7 @@ use standin_ctdb::types::{ControlFlags, Generation, Opcode, Pnn, RequestId};
 use standin_ctdb::wire::{
     Body, ControlRequest, Header, MessageData, Pdu, ReplyData, RequestData, encode_reply,
 };
-use standin_test_cluster::Wire;
+use standin_memory_cluster::Wire;
 
 /// Something one node said to another.
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use standin_cluster::{BEACON_BYTES_MAX, Beacon, Fact, Notice};
 use standin_core::machine::Depth;
 use standin_ctdb_tools::WithCtdbTools;
-use standin_test_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
+use standin_memory_cluster::{Host, SECOND, TestCluster, Wire, address, cluster_config};
 
 use crate::unstructured::Unstructured;
 

@@ -4,7 +4,7 @@
 //! and every reply to the `ctdb` tool is a valid packet. While only clients have acted, no address is on two hosts.
 
 /// The daemon's own parser, which is private to its crate.
-#[path = "../../../node/src/cluster/control/lines.rs"]
+#[path = "../../../node/src/control/lines.rs"]
 mod lines;
 
 use std::collections::BTreeSet;
@@ -15,8 +15,8 @@ use standin_core::time::Instant;
 use standin_ctdb::types::{self, Generation, Opcode, Pnn};
 use standin_ctdb::wire::{Body, ControlRequest, Header, Pdu};
 use standin_ctdb_tools::WithCtdbTools;
+use standin_memory_cluster::{Client, Host, SECOND, TestCluster, address, cluster_config};
 use standin_recording::player::{Player, Recordable as _};
-use standin_test_cluster::{Client, Host, SECOND, TestCluster, address, cluster_config};
 
 use self::lines::Command;
 use crate::fuzzed_wire::FuzzedWire;

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use standin_core::text::decode;
 use standin_core::time::Duration;
 use standin_leases::node_list::NodeList;
-use standin_node::cluster::{Address, Check, ClusterFile, Test, parse};
+use standin_node::config::{Address, Check, ClusterFile, Test, parse};
 
 use crate::files::told;
 use crate::leases::survives_disk_and_network;

@@ -15,7 +15,7 @@ use standin_ctdb::wire::{
     Record, RecordBuffer, RequestData, Text, Tunnel, encode_request,
 };
 use standin_ctdb::{Ctdb, Order};
-use standin_test_cluster::{Client, SECOND, TestCluster, address};
+use standin_memory_cluster::{Client, SECOND, TestCluster, address};
 
 use crate::fuzzed_wire::FuzzedWire;
 use crate::unstructured::Unstructured;

@@ -14,7 +14,7 @@ use standin_ctdb::files::public_addresses::PublicAddresses;
 use standin_ctdb::files::{ctdb_conf, home_nodes, tunables};
 use standin_ctdb::ipalloc::allocate;
 use standin_gossip::nodes_conf::NodesConf;
-use standin_node::gossip::settings;
+use standin_node::daemon::redis::settings;
 use standin_sim::kit::Kit;
 use standin_sim::scenario::parse;
 use standin_sim_ctdb::{CtdbKit, problem};

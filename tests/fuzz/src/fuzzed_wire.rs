@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use standin_core::machine::{Depth, Level, Noticed as _};
-use standin_test_cluster::{Resident, Wire};
+use standin_memory_cluster::{Resident, Wire};
 
 /// What is done to the next bytes between two that it fits; says whether it did.
 type Twist = Rc<dyn Fn(&mut Vec<u8>) -> bool>;

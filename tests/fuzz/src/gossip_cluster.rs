@@ -10,7 +10,7 @@ use standin_gossip::slots::SlotSet;
 use standin_gossip::types::{Epoch, NodeFlags, NodeId};
 use standin_gossip::wire::{self, Header, Kind, NewEntry, Packet};
 use standin_gossip::{BUS, CLIENTS, Config, Gossip};
-use standin_test_cluster::{Client, SECOND, TestCluster, address};
+use standin_memory_cluster::{Client, SECOND, TestCluster, address};
 
 use crate::fuzzed_wire::FuzzedWire;
 use crate::unstructured::Unstructured;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::host::Fact;
-use standin_node::gossip::state_file;
+use standin_node::daemon::redis::state_file;
 use standin_node::net;
-use standin_node::net::guard;
+use standin_node::net::fence::guard;
 use standin_node::runtime::jobs::scripts;
 
 use crate::unstructured::Unstructured;

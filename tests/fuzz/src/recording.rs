@@ -7,13 +7,13 @@ use std::sync::LazyLock;
 
 use miniz_oxide::deflate::compress_to_vec;
 use standin_leases::lists::digest;
+use standin_memory_cluster::address;
 use standin_recording::collection::{Catalogue, Message};
 use standin_recording::events::{self, Observer, Reader};
 use standin_recording::file::{Part, begin, parse, parts};
 use standin_recording::player::{Given, Player};
 use standin_recording::record::{Header, Record, frames};
 use standin_recording::{decisions, utc};
-use standin_test_cluster::address;
 
 use crate::cluster::serving_node;
 use crate::unstructured::Unstructured;

@@ -1,9 +1,13 @@
 //! Routes and rules that come and go with an address.
 //!
 //! They carry a number of their own in the kernel, by which a later daemon finds them again: `in_kernel` puts
-//! them on and takes them off, `worker` is the thread that does so.
+//! them on and takes them off, `worker` is the thread that does so. `next_hops`, `gateways` and `local_routes`
+//! look at the routes of the host itself.
 
+pub(crate) mod gateways;
 mod in_kernel;
+pub(crate) mod local_routes;
+pub(super) mod next_hops;
 pub(crate) mod worker;
 
 use std::net::IpAddr;
@@ -51,7 +55,7 @@ pub(crate) fn halves(address: IpAddr, bits: u8) -> Option<[String; 2]> {
 impl Route {
     /// Whether it names a gateway.
     pub(crate) fn has_gateway(&self) -> bool {
-        !super::next_hops::next_hops(0, &self.message.attributes).is_empty() || !self.next_hops.is_empty()
+        !next_hops::next_hops(0, &self.message.attributes).is_empty() || !self.next_hops.is_empty()
     }
 
     /// The route with this value for `$STANDIN_METRIC`.

@@ -15,10 +15,10 @@ use nix::sys::socket::{MsgFlags, recv};
 use standin_cluster::RouteFailure;
 use tokio::sync::oneshot;
 
-use super::super::connection_watch::processor_time;
 use super::super::netlink::{ANSWER_BYTES, Message, messages, subscribe};
 use super::in_kernel::{OwnRoutes, Wanted};
 use super::{OWN_NUMBER, Route, Rule};
+use crate::net::connections::connection_watch::processor_time;
 
 /// The shortest and the longest time between two comparisons with the kernel, which do not depend on its reports.
 const INTERVAL_MIN: Duration = Duration::from_secs(2);

@@ -63,7 +63,7 @@ impl<S: Subscriber> Layer<S> for Entries {
             Level::TRACE => "7",
         };
         entry.put("PRIORITY", priority);
-        entry.put("TARGET", about.target());
+        entry.put("TARGET", &super::targets::of(about.target()));
         if let Some((file, line)) = about.file().zip(about.line()) {
             entry.put("CODE_FILE", file);
             entry.put("CODE_LINE", &line.to_string());

@@ -20,13 +20,13 @@ use self::frozen::{Entries, List, verify};
 use self::samples::{Cursor, Samples as _};
 use super::json::Lines;
 use super::{About, event, notice, printed, report_dropped};
-use crate::cluster::log::Log;
-use crate::cluster::recorder::log_event::LogEvent;
-use crate::ctdb::moves::log_facts;
+use crate::daemon::cluster::log::Log;
+use crate::daemon::ctdb::moves::log_facts;
+use crate::recorder::log_event::LogEvent;
 
 #[test]
 fn log_fields_of_a_cluster_stay() {
-    let file = crate::cluster::parse("nodes = { web1 = '10.0.0.1' }").unwrap();
+    let file = crate::config::parse("nodes = { web1 = '10.0.0.1' }").unwrap();
     check("standin.toml", cluster::Notice::KINDS, || {
         cluster::Notice::samples().iter().for_each(|one| Log::default().notice(one, one.level(), &file));
         LogEvent::samples().iter().for_each(|one| one.log(Level::Info, "text"));

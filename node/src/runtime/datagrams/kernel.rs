@@ -21,8 +21,8 @@ use tokio::io::{Interest, unix::AsyncFd};
 use tokio::task::coop;
 
 use super::{LONGEST, Received};
-use crate::net::port_probe;
-use crate::net::priority::prioritise;
+use crate::net::connections::port_probe;
+use crate::net::connections::priority::prioritise;
 
 /// The most datagrams that one system call receives.
 const BATCH: usize = 8;

@@ -20,7 +20,7 @@ use super::retransmissions::{Dialled, warn_of_swallowed};
 use super::socket_file::SocketFile;
 use super::tls::{Handshake, Stream};
 use super::{Connected, Cut, LINGER, Sockets, why};
-use crate::net::priority::prioritise;
+use crate::net::connections::priority::prioritise;
 
 /// Connections the kernel accepts ahead of us.
 const BACKLOG: u32 = 1024;

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use standin_node::cli::import::{Kind, import};
-use standin_node::cluster;
+use standin_node::command::import::{Kind, import};
+use standin_node::config;
 
 /// What files are made of, and what breaks them.
 const PIECES: [&str; 69] = [
@@ -101,7 +101,7 @@ proptest! {
         fs::write(&file, &text).unwrap();
         let nodes = ["10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()];
         if let Ok(imported) = import(&[file], &nodes) {
-            let read = cluster::parse(&imported.toml);
+            let read = config::parse(&imported.toml);
             prop_assert!(read.is_ok(), "{}\n{text}", read.unwrap_err().render("standin.toml", &imported.toml));
         }
     }

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use standin_node::cli::import::{Imported, import, report};
-use standin_node::cluster;
+use standin_node::command::import::{Imported, import, report};
+use standin_node::config;
 
 /// As their users would give them, from this folder.
 const FOLDER: &str = "tests/import/configurations";
@@ -20,7 +20,7 @@ fn imported(files: &[&str], nodes: &[&str]) -> Result<Imported, String> {
 #[track_caller]
 fn becomes(files: &[&str], nodes: &[&str], lines: &[&str], notes: &[&str]) {
     let Imported { toml, notes: all } = imported(files, nodes).unwrap();
-    if let Err(problems) = cluster::parse(&toml) {
+    if let Err(problems) = config::parse(&toml) {
         panic!("{}", problems.render("standin.toml", &toml));
     }
     for line in lines {

@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-use standin_node::cli::import::{Imported, import, report};
+use standin_node::command::import::{Imported, import, report};
 
 /// Imports two hosts with the priorities 150 and 100. `top` begins on line 1, and `own` follows it inside the instance.
 /// `HOST` stands for 1 or 2.
@@ -84,7 +84,7 @@ fn escapes_are_read_twice_like_keepalived_does() {
         let top = format!("vrrp_script s {{ script \"/bin/true {arguments}\" }}");
         let (toml, _) = imported(&top, ["track_script { s }"; 2]);
         let expected = format!("command = [\"/bin/true\", {expected}]");
-        let probe = |text: &str| format!("{:?}", standin_node::cluster::parse(text).unwrap().checks[0].test);
+        let probe = |text: &str| format!("{:?}", standin_node::config::parse(text).unwrap().checks[0].test);
         assert_eq!(
             probe(&toml),
             probe(&format!("nodes = ['10.0.0.1']\n[[check]]\nname = 's'\n{expected}")),

@@ -3,7 +3,7 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use standin_node::cli::import::import;
+use standin_node::command::import::import;
 use standin_testbed::{
     Client, Network, Options, Program, Published, Testbed, has_keepalived, test_has, usable,
 };

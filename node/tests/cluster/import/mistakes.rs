@@ -5,7 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use standin_node::cli::import::{Kind, import};
+use standin_node::command::import::{Kind, import};
 use standin_testbed::test_network::{in_namespace, ip};
 use standin_testbed::{has_keepalived, test_has, usable};
 

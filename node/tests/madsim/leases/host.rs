@@ -10,9 +10,9 @@ use standin_core::host;
 use standin_core::machine::JobId;
 use standin_core::time::Duration;
 use standin_ctdb_tools::WithCtdbTools;
+use standin_memory_cluster::{Host, address};
 use standin_node::clock::Clock;
 use standin_node::driver::{ClockFacts, Driver, HostEvent, HostOps};
-use standin_test_cluster::{Host, address};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 

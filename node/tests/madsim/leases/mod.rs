@@ -9,8 +9,8 @@ use madsim::net::NetSim;
 use madsim::rand::{Rng as _, thread_rng};
 use madsim::runtime::Handle;
 use standin_cluster::{Maintenance, Order, Request, RequestId, Response};
+use standin_memory_cluster::{address, cluster_config};
 use standin_node::driver::HostEvent;
-use standin_test_cluster::{address, cluster_config};
 use tokio::time::{Instant, sleep};
 
 use self::host::{Shared, World, daemon};

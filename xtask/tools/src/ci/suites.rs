@@ -53,7 +53,7 @@ const LIVE_UNITS: &[&str] = &[
     "a_stopped_process_and_one_in_another_namespace_do_not_count",
     "a_split_brain_fails_the_run",
     "https_checks_accept_p521",
-    "net::packet_fence::tests::",
+    "net::fence::packet_fence::tests::",
     "pgrep_finds_neither_its_shell",
     "tracked_processes_match_their_arguments",
 ];

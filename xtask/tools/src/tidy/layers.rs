@@ -58,17 +58,14 @@ const CLUSTER_SHARED: &[&str] = &[
     "cluster::testing",
 ];
 
-/// What the daemon's modes share.
-const HOST: &[&str] = &[
-    "node::VERSION",
-    "node::clock",
-    "node::config",
-    "node::os",
-    "node::net",
-    "node::runtime",
-    "node::reference_pages",
-];
-const MODES: &[&str] = &["node::cluster", "node::ctdb", "node::gossip"];
+/// The lowest layers of `node`.
+const HOST: &[&str] =
+    &["node::VERSION", "node::clock", "node::os", "node::net", "node::runtime", "node::reference_pages"];
+
+/// What the daemon and the command share besides.
+const BOTH_PROGRAMS: &[&str] =
+    &["node::config", "node::state_files", "node::checks", "node::control", "node::recorder", "node::report"];
+const MODES: &[&str] = &["node::daemon::cluster", "node::daemon::ctdb", "node::daemon::redis"];
 
 /// The layers, lowest first.
 const TABLE: &[Row] = &[
@@ -278,28 +275,34 @@ const TABLE: &[Row] = &[
     Row { module: "gossip::bus_links", may: &[WORDS, &["gossip::hash_index"]] },
     Row { module: "gossip::*", may: &[WORDS] },
     Row { module: "node::clock", may: &[] },
-    Row { module: "node::config", may: &[] },
     // Only in tests.
     Row { module: "node::reference_pages", may: &[] },
     Row { module: "node::os", may: &[&["node::VERSION", "node::clock"]] },
     Row { module: "node::net", may: &[&["node::clock", "node::os"]] },
+    Row { module: "node::config::words", may: &[] },
+    Row { module: "node::config::toml_value", may: &[&["node::config::words"]] },
     Row {
         module: "node::runtime",
         may: &[
-            &["node::VERSION", "node::clock", "node::config", "node::os", "node::net"],
-            &["node::reference_pages"],
+            &["node::VERSION", "node::clock", "node::os", "node::net", "node::reference_pages"],
+            &["node::config::toml_value"],
         ],
     },
-    // Parsing and validation know nothing of the daemon that runs by the file.
-    Row { module: "node::cluster::file", may: &[HOST, &["node::cluster::PATH"]] },
-    Row { module: "node::cluster", may: &[HOST] },
-    Row { module: "node::ctdb", may: &[HOST] },
-    Row { module: "node::gossip", may: &[HOST] },
-    Row { module: "node::ctdb_tools", may: &[HOST, MODES] },
-    Row { module: "node::cli", may: &[HOST, MODES, &["node::ctdb_tools"]] },
+    Row { module: "node::config", may: &[HOST] },
+    Row { module: "node::state_files", may: &[HOST, &["node::config"]] },
+    Row { module: "node::checks", may: &[HOST, &["node::config"]] },
+    Row { module: "node::control", may: &[HOST] },
+    Row { module: "node::recorder", may: &[HOST, &["node::config"]] },
+    Row { module: "node::report", may: &[HOST, &["node::config"]] },
+    Row { module: "node::daemon::cluster", may: &[HOST, BOTH_PROGRAMS] },
+    Row { module: "node::daemon::ctdb", may: &[HOST, &["node::config", "node::state_files"]] },
+    Row { module: "node::daemon::redis", may: &[HOST, &["node::config"]] },
+    // The two programs never name each other.
+    Row { module: "node::daemon", may: &[HOST, BOTH_PROGRAMS] },
+    Row { module: "node::command", may: &[HOST, BOTH_PROGRAMS] },
     Row { module: "node::bin", may: &[] },
     // A test of every mode's log events.
-    Row { module: "node::os::log::surface", may: &[HOST, MODES] },
+    Row { module: "node::os::log::surface", may: &[HOST, BOTH_PROGRAMS, MODES] },
 ];
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
@@ -518,9 +521,25 @@ mod tests {
 
     #[test]
     fn the_daemons_modes_are_strangers_and_its_layers_point_down() {
-        assert_eq!(refused("node/src/cluster/start.rs", "use crate::{ctdb, net};"), ["crate::ctdb"]);
-        assert_eq!(refused("node/src/cluster/file/mod.rs", "use super::probes;"), ["crate::cluster::probes"]);
+        let start = "node/src/daemon/cluster/start.rs";
+        assert_eq!(refused(start, "use crate::{daemon::ctdb, net};"), ["crate::daemon::ctdb"]);
+        assert_eq!(refused("node/src/config/file/mod.rs", "use crate::checks;"), ["crate::checks"]);
+        assert_eq!(refused("node/src/runtime/mod.rs", "use crate::config::file;"), ["crate::config::file"]);
         assert_eq!(refused("node/src/os/log.rs", "use crate::{clock, runtime};"), ["crate::runtime"]);
+    }
+
+    #[test]
+    fn the_daemon_and_the_command_never_import_each_other() {
+        assert_eq!(refused("node/src/daemon/main.rs", "use crate::{command, report};"), ["crate::command"]);
+        assert_eq!(refused("node/src/command/main.rs", "use crate::{daemon, report};"), ["crate::daemon"]);
+    }
+
+    #[test]
+    fn what_both_programs_share_imports_neither() {
+        for module in BOTH_PROGRAMS {
+            let file = format!("{}/mod.rs", module.replace("::", "/src/"));
+            assert_eq!(refused(&file, "use crate::{command, daemon};"), ["crate::command", "crate::daemon"]);
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ use standin_core::{bytes, host, machine, text, time};
 use standin_ctdb as ctdb;
 use standin_gossip as gossip;
 
-use crate::cluster::recorder::log_event::LogEvent;
+use crate::recorder::log_event::LogEvent;
 
 /// A type with a list of values, in which each variant occurs, also of nested enums and options.
 pub(super) trait Samples: Sized {
@@ -194,7 +194,7 @@ values! {
     ctdb::types::RecoveryMode => Self::Normal;
     ctdb::types::RunState => Self::Running;
     gossip::types::NodeId => Self::new(&[b'a'; 40]).unwrap();
-    text::Problems => crate::cluster::parse("nodse = 1\nport = 'x'").unwrap_err();
+    text::Problems => crate::config::parse("nodse = 1\nport = 'x'").unwrap_err();
 }
 
 impl Samples for Box<ctdb::notice::BadFile> {

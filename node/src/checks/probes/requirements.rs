@@ -1,0 +1,66 @@
+//! The users and CA files that the checks of a valid file need on this host.
+
+use std::path::Path;
+
+use standin_core::text::Problem;
+use toml::de::{DeTable, DeValue};
+
+use super::tls::Trusted;
+use crate::config::ClusterFile;
+use crate::config::file::servers::Url;
+use crate::config::file::sources::Sources;
+use crate::config::toml_value::{in_order, problem, text_of};
+use crate::os::launcher::Account;
+
+impl Sources {
+    /// Looks for the users and CA files that this host's `own` checks need. Blocks.
+    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), String> {
+        let runs = |name: &str| own.checks.iter().any(|check| check.name == name);
+        let unmet: Vec<_> =
+            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err()).collect();
+        if unmet.is_empty() { Ok(()) } else { Err(unmet.join("\n")) }
+    }
+}
+
+/// Looks for those of the checks that this host `runs`. Blocks.
+///
+/// # Errors
+/// Each that is missing, with its place in the file at `path`, which has these bytes.
+pub(super) fn check_requirements(
+    path: &Path,
+    bytes: &[u8],
+    runs: impl Fn(&str) -> bool,
+) -> Result<(), String> {
+    let text = text_of(bytes).unwrap_or_default();
+    let text = text.trim_start_matches('\u{feff}');
+    let (table, _) = DeTable::parse_recoverable(text);
+    let Some(section) = table.get_ref().get("check") else { return Ok(()) };
+    let checks = section.get_ref().as_array().map_or(std::slice::from_ref(section), |list| &list[..]);
+    let own = checks
+        .iter()
+        .filter(|check| check.get_ref().get("name").and_then(|it| it.get_ref().as_str()).is_none_or(&runs));
+    let found = own.filter_map(|check| unmet(text, check.get_ref())).collect();
+    in_order(found).into_result(()).map_err(|problems| problems.render(&path.to_string_lossy(), bytes))
+}
+
+fn unmet(text: &str, check: &DeValue<'_>) -> Option<Problem> {
+    let option =
+        |name: &str| check.get(name).and_then(|value| Some((value.get_ref().as_str()?.trim(), value.span())));
+    if let Some((user, span)) = option("user") {
+        return Some(problem(
+            text,
+            span,
+            Account::look_up(user).err()?,
+            "a user and group that this host has",
+        ));
+    }
+    if let Some((file, span)) = option("ca-file") {
+        return Some(problem(text, span, Trusted::read(Some(file)).err()?, "a file of PEM certificates"));
+    }
+    let (url, span) = option("http")?;
+    let verifies = check.get("verify").and_then(|value| value.get_ref().as_bool()).unwrap_or(true);
+    if !verifies || !Url::parse(url).ok()?.is_https {
+        return None;
+    }
+    Some(problem(text, span, Trusted::read(None).err()?, "the package ca-certificates, or `ca-file`"))
+}

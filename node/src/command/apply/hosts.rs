@@ -1,0 +1,358 @@
+//! The logins to all hosts of a run, and the flags that name hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::env;
+use std::net::IpAddr;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use serde::de::DeserializeOwned;
+
+use super::Apply;
+use super::destinations::{self, Destinations, Remembered};
+use super::protocol::{HostState, Request, Secret, label};
+use super::sealing::{Recipient, Sealed};
+use super::session::Session;
+use super::survey::Survey;
+use crate::command::failure::{Failure, Outcome};
+use crate::command::table;
+use crate::config::host::Host;
+use crate::config::words::joined;
+use crate::config::{ClusterFile, effective_port};
+use crate::os::instance;
+use crate::runtime::cluster_key::Label;
+
+/// For how long the others may still count a daemon as up after it has ended, in addition to two leases.
+const LOSS_TIMEOUT: Duration = Duration::from_secs(4);
+
+pub(super) struct Hosts {
+    pub(super) survey: Survey,
+    pub(super) sessions: BTreeMap<IpAddr, Session>,
+    /// Where ssh has logged in.
+    destinations: Destinations,
+    /// The names of the nodes that have one: in the new file, or else so far.
+    names: BTreeMap<IpAddr, String>,
+    /// The keys that have had to travel, and a new one.
+    secrets: BTreeMap<Label, Secret>,
+    /// The keys that each host has been sent.
+    sent: BTreeSet<(IpAddr, Label)>,
+}
+
+/// This host, before the configuration is known.
+pub(super) struct Local {
+    session: Session,
+    pub(super) state: HostState,
+    password: Option<String>,
+}
+
+impl Local {
+    pub(super) fn open() -> Outcome<Self> {
+        let failed = |why| Failure::refused(format!("this host: {why}"));
+        let mut password = None;
+        let mut session = Session::open(None, &mut password).map_err(failed)?;
+        let open = Request::Open {
+            addresses: Vec::new(),
+            instance: instance::name().map(String::from),
+            port: None,
+            hides_keys: true,
+            seals_keys: true,
+        };
+        let state = session.ask(&open).map_err(failed)?;
+        Ok(Self { session, state, password })
+    }
+
+    /// Its node in the new file, or else the one that it is or was.
+    fn node(&self, file: &ClusterFile) -> Outcome<IpAddr> {
+        let host = Host::read()
+            .map_err(|error| Failure::refused(format!("cannot list this host's addresses: {error}")))?;
+        let running = self.state.running_as();
+        let mut leaving = self.state.unfinished.iter().flat_map(|it| it.leaving.keys().copied());
+        let own = file
+            .role_of(&host)
+            .node
+            .or(running)
+            .or_else(|| leaving.find(|node| host.addresses.contains_key(node)));
+        let nodes = joined(&file.nodes, ", ");
+        own.ok_or_else(|| {
+            Failure::config(format!("this host is not a node (expected this command on one of {nodes})"))
+        })
+    }
+}
+
+impl Hosts {
+    /// Logs in to the file's nodes and to those that leave, except for the ones that a flag names.
+    pub(super) fn open(
+        arguments: &Apply,
+        file: &ClusterFile,
+        local: Local,
+        fresh_key: Secret,
+    ) -> Outcome<Self> {
+        let own = local.node(file)?;
+        let Local { session, state, mut password } = local;
+        let stored = state
+            .unfinished
+            .iter()
+            .flat_map(|it| &it.leaving)
+            .filter_map(|(node, name)| Some((*node, name.clone()?)));
+        let active = state
+            .status
+            .iter()
+            .flat_map(|it| &it.nodes)
+            .filter_map(|it| Some((it.address, it.host_name?.into())));
+        let names = stored
+            .chain(active)
+            .chain(file.names.iter().map(|(node, name)| (*node, String::from(*name))))
+            .collect();
+        let survey = Survey { local: own, hosts: [(own, state)].into() };
+        let secrets = [(label(&fresh_key), fresh_key)].into();
+        let mut hosts = Self {
+            survey,
+            sessions: [(own, session)].into(),
+            destinations: Destinations::new(),
+            names,
+            secrets,
+            sent: BTreeSet::new(),
+        };
+        // Root's ssh may ask for a password before it fails.
+        if env::var_os("SUDO_USER").is_some()
+            && arguments.user.is_none()
+            && arguments.ssh.is_empty()
+            && file.nodes.len() > 1
+        {
+            table::item(
+                "Note: under sudo, ssh logs in as root. To use your own login, run `standin apply` without sudo.",
+            );
+        }
+        let ignored = hosts.ignored(arguments, file)?;
+        let mut failures = Vec::new();
+        for node in file.nodes.iter().filter(|node| !ignored.contains(node)) {
+            let advice = if hosts.survey.own().sees(*node).is_some() {
+                format!("; `--skip {node}` leaves it out")
+            } else {
+                String::new()
+            };
+            failures.extend(hosts.log_in(arguments, file, *node, &mut password)?.map(|why| why + &advice));
+        }
+        let leaving = hosts.survey.leaving(&file.nodes);
+        for (named, _) in &arguments.ssh {
+            let node = hosts.find("--ssh", named, file)?;
+            if !file.nodes.contains(&node) && !leaving.contains(&node) {
+                return Err(unknown_node("--ssh", named));
+            }
+        }
+        for (named, _) in &arguments.witness_instance {
+            let node = hosts.find("--witness-instance", named, file)?;
+            if node == own || !file.witnesses.contains(&node) && !leaving.contains(&node) {
+                let expected = "another host in `witnesses`; for this one, use `--instance`";
+                return Err(Failure::usage(format!("--witness-instance {named}: expected {expected}")));
+            }
+        }
+        // A host that is being renumbered has answered under its new address.
+        let answered: Vec<_> = hosts.survey.hosts.values().filter_map(HostState::running_as).collect();
+        for node in leaving.into_iter().filter(|node| !ignored.contains(node) && !answered.contains(node)) {
+            let failure = hosts.log_in(arguments, file, node, &mut password)?;
+            failures
+                .extend(failure.map(|why| format!("{why}; if it is gone for good, add `--remove {node}`")));
+        }
+        // A host that was opened later may hear a node that the earlier ones do not.
+        for node in Vec::from_iter(hosts.sessions.keys().copied()) {
+            hosts.check_identity(node, file).map_err(Failure::refused)?;
+        }
+        Remembered::of(hosts.survey.own()).store(&hosts.destinations);
+        if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
+    }
+
+    /// Drops the login to a host that is not the node that it has answered for.
+    fn check_identity(&mut self, node: IpAddr, file: &ClusterFile) -> Result<(), String> {
+        let timings = self.survey.hosts.values().filter_map(|host| host.status.as_ref()?.timing);
+        let lease = Duration::from_millis(timings.map(|timing| timing.lease_ms.into()).max().unwrap_or(0));
+        let end = Instant::now() + 2 * lease + LOSS_TIMEOUT;
+        while self.survey.is_heard_elsewhere(node) && Instant::now() < end {
+            sleep(Duration::from_millis(250));
+            for (other, host) in self.survey.hosts.iter_mut().filter(|(_, host)| host.runs()) {
+                if let Some(Ok(Some(status))) =
+                    self.sessions.get_mut(other).map(|it| it.ask(&Request::Status))
+                {
+                    host.status = Some(status);
+                }
+            }
+        }
+        let mut name = self.name(node);
+        if let Some((_, destination)) = self.other_destinations().find(|(other, _)| *other == node) {
+            name += &format!(" at `ssh {destination}`");
+        }
+        let result = self.survey.check_identity(node, &name, file.nodes.contains(&node));
+        if result.is_err() && node != self.survey.local {
+            self.survey.hosts.remove(&node);
+            self.sessions.remove(&node);
+            self.destinations.remove(&node);
+        }
+        result
+    }
+
+    /// The destinations that are not simply a node's address.
+    pub(super) fn other_destinations(&self) -> impl Iterator<Item = (IpAddr, &String)> {
+        self.destinations.iter().filter(|(node, it)| **it != node.to_string()).map(|(node, it)| (*node, it))
+    }
+
+    /// Remembers the logins for the cluster that this run has founded.
+    pub(super) fn remember_for_new_cluster(&mut self) {
+        if let Ok(node_list) = self.ask(self.survey.local, &Request::ReadNodeList) {
+            Remembered::of(&HostState { node_list, ..self.survey.own().clone() }).store(&self.destinations);
+        }
+    }
+
+    /// The nodes of `--skip` and `--remove`.
+    fn ignored(&self, arguments: &Apply, file: &ClusterFile) -> Outcome<Vec<IpAddr>> {
+        let mut all = Vec::new();
+        for (flag, named, stays) in
+            [("--skip", &arguments.skip, true), ("--remove", &arguments.remove, false)]
+        {
+            for text in named {
+                let node = self.find(flag, text, file)?;
+                let mistake = match (node == self.survey.local, file.nodes.contains(&node), stays) {
+                    (true, ..) => "that is this host",
+                    (_, true, false) => {
+                        "it is still in `nodes` (expected it to be deleted there, or `--skip`)"
+                    }
+                    (_, false, true) => "it is not in `nodes` (expected `--remove` for a node that leaves)",
+                    _ => {
+                        all.push(node);
+                        continue;
+                    }
+                };
+                return Err(Failure::usage(format!("{flag} {text}: {mistake}")));
+            }
+        }
+        Ok(all)
+    }
+
+    /// The node that a flag specifies by its address or its name. A new node may have taken the name of one that leaves.
+    fn find(&self, flag: &str, text: &str, file: &ClusterFile) -> Outcome<IpAddr> {
+        let named =
+            self.names.iter().filter(|(_, name)| name.eq_ignore_ascii_case(text)).map(|(node, _)| *node);
+        let named = named.max_by_key(|node| file.nodes.contains(node) != (flag == "--remove"));
+        let node = text.parse().ok().map(|address: IpAddr| address.to_canonical()).or(named);
+        node.ok_or_else(|| unknown_node(flag, text))
+    }
+
+    /// Returns why a login has failed, if it has.
+    fn log_in(
+        &mut self,
+        arguments: &Apply,
+        file: &ClusterFile,
+        node: IpAddr,
+        password: &mut Option<String>,
+    ) -> Outcome<Option<String>> {
+        let value = |flag, pairs: &[(String, String)]| -> Outcome<Option<String>> {
+            let mut value = None;
+            for (named, given) in pairs {
+                if self.find(flag, named, file)? == node {
+                    value = Some(given.clone());
+                }
+            }
+            Ok(value)
+        };
+        let (given, instance) =
+            (value("--ssh", &arguments.ssh)?, value("--witness-instance", &arguments.witness_instance)?);
+        if self.sessions.contains_key(&node) {
+            return Ok(None);
+        }
+        let remembered = Remembered::of(self.survey.own());
+        let usual = || destinations::hosts(node, self.names.get(&node).map(String::as_str));
+        let mut doubtful = None;
+        let candidates = match (given, &arguments.user) {
+            (Some(given), _) => vec![given],
+            (None, Some(user)) => usual().iter().map(|host| format!("{user}@{host}")).collect(),
+            (None, None) => {
+                let (known, is_of_any_cluster) = remembered.get(node).unzip();
+                if is_of_any_cluster == Some(true) {
+                    doubtful = known.clone().filter(|destination| !usual().contains(destination));
+                }
+                known
+                    .clone()
+                    .into_iter()
+                    .chain(usual().into_iter().filter(|host| Some(host) != known.as_ref()))
+                    .collect()
+            }
+        };
+        let addresses = file.addresses_of_node(node).collect();
+        let open = Request::Open {
+            addresses,
+            instance,
+            port: Some(effective_port(file.port)),
+            hides_keys: true,
+            seals_keys: true,
+        };
+        let mut failure = None;
+        let mut wrong_host = None;
+        for destination in &candidates {
+            match Session::open(Some(destination), password)
+                .and_then(|mut session| Ok((session.ask(&open)?, session)))
+            {
+                Ok((state, _))
+                    if doubtful.as_ref() == Some(destination) && self.survey.is_unrelated(&state) => {}
+                Ok((state, session)) => {
+                    self.survey.hosts.insert(node, state);
+                    self.sessions.insert(node, session);
+                    self.destinations.insert(node, destination.clone());
+                    let Err(why) = self.check_identity(node, file) else { return Ok(None) };
+                    wrong_host.get_or_insert(why);
+                }
+                Err(why) => drop(failure.get_or_insert(why)),
+            }
+        }
+        if let Some(why) = wrong_host {
+            return Err(Failure::refused(why));
+        }
+        Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
+    }
+
+    /// Those of these keys that a host lacks, sealed for it.
+    pub(super) fn sealed_keys_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Sealed>, String> {
+        let mut sealed = Vec::new();
+        for key in keys {
+            if !self.survey.hosts[&node].keys.contains(key) && self.sent.insert((node, *key)) {
+                let secret = self.secret(*key)?;
+                let public_key = self.survey.hosts[&node].public_key.as_ref();
+                sealed.push(public_key.ok_or("the host's release cannot decrypt a key")?.seal(&secret)?);
+            }
+        }
+        Ok(sealed)
+    }
+
+    fn secret(&mut self, key: Label) -> Result<Secret, String> {
+        if let Some(secret) = self.secrets.get(&key) {
+            return Ok(*secret);
+        }
+
+        let owner = self.survey.owner_of(key).ok_or("no host has the key")?;
+        let recipient = Recipient::new()?;
+        let sealed = self.ask(owner, &Request::ReadSealedKey { key, recipient: recipient.public_key() })?;
+        let secret = recipient.open(&sealed)?;
+        self.secrets.insert(key, secret);
+        Ok(secret)
+    }
+
+    /// An error names the host.
+    pub(super) fn ask<T: DeserializeOwned>(&mut self, node: IpAddr, request: &Request) -> Result<T, String> {
+        self.session(node).ask(request).map_err(|why| format!("{}: {why}", self.name(node)))
+    }
+
+    /// `web2 (10.0.0.2)`, or only the address.
+    pub(super) fn name(&self, node: IpAddr) -> String {
+        self.names.get(&node).map_or_else(|| node.to_string(), |name| format!("{name} ({node})"))
+    }
+
+    pub(super) fn names<'a>(&self, nodes: impl IntoIterator<Item = &'a IpAddr>) -> String {
+        joined(nodes.into_iter().map(|node| self.name(*node)), ", ")
+    }
+
+    pub(super) fn session(&mut self, node: IpAddr) -> &mut Session {
+        self.sessions.get_mut(&node).expect("steps concern only the hosts that have answered")
+    }
+}
+
+fn unknown_node(flag: &str, text: &str) -> Failure {
+    Failure::usage(format!("{flag}: unknown node {text} (expected a name or an address from `nodes`)"))
+}

@@ -1,0 +1,314 @@
+//! `standin incident list` and `save`: the recordings of all reachable nodes.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Write as _;
+use std::net::IpAddr;
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+use standin_core::text::parse_duration;
+use standin_recording::collection::{Catalogue, Query};
+use standin_recording::file::{SIZE_MAX, begin, parts};
+use standin_recording::record::{Collection, Record};
+use standin_recording::{printable, utc};
+
+use super::failure::{Failure, Outcome, WELL};
+use super::incident_sources::{Source, ask_all, sources};
+use super::incident_words::{Cause, Names, describe};
+use super::table::{print, print_json, say};
+use crate::config::words::joined;
+use crate::recorder::relay::unix_now;
+use crate::recorder::{AFTER, BEFORE};
+
+const SECOND: i64 = 1_000_000;
+/// Events belong to one incident if they are at most this far apart, and the first is not older than [`LENGTH_MAX`].
+const GAP_MAX: i64 = 5 * SECOND;
+const LENGTH_MAX: i64 = 300 * SECOND;
+
+/// What to do with the incidents.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Incidents {
+    /// Show the incidents that the reachable nodes have recorded
+    #[command(after_help = super::examples::INCIDENT_LIST)]
+    List,
+    /// Collect an incident from all reachable nodes into one file, for `standin replay` or a bug report
+    #[command(after_help = super::examples::INCIDENT_SAVE)]
+    Save {
+        /// The incident, as `standin incident list` names it [default: the latest]
+        #[arg(value_name = "ID")]
+        id: Option<String>,
+        /// The file to write
+        #[arg(long, short, value_name = "FILE")]
+        output: PathBuf,
+        /// Save this much of the most recent time instead, such as `10m`
+        #[arg(long, value_name = "TIME", value_parser = micros, conflicts_with = "id")]
+        last: Option<i64>,
+    },
+}
+
+fn micros(text: &str) -> Result<i64, String> {
+    let time = parse_duration(text).map_err(|error| format!("{error} (expected a time such as 10m)"))?;
+    i64::try_from(time.as_micros()).map_err(|error| error.to_string())
+}
+
+/// Events of any nodes that are close in time. Times are microseconds since 1970 by this host's clock.
+#[derive(Debug, PartialEq, Eq)]
+struct Incident {
+    first: i64,
+    last: i64,
+    /// In the order of time.
+    causes: Vec<Cause>,
+    description: String,
+}
+
+/// What the nodes have answered to the request for their catalogues.
+struct Survey {
+    sources: Vec<Source>,
+    /// For each source how far its clock is ahead, and its catalogue; or why there is none.
+    answers: Vec<Result<(i64, Catalogue), String>>,
+    incidents: Vec<Incident>,
+}
+
+pub(crate) fn incident(what: &Incidents, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let survey = Survey::take(socket)?;
+    match what {
+        Incidents::List => survey.list(as_json),
+        Incidents::Save { id, output, last } => survey.save(id.as_deref(), *last, output, as_json)?,
+    }
+    Ok(WELL)
+}
+
+impl Survey {
+    fn take(socket: Option<&Path>) -> Outcome<Self> {
+        let sources = sources(socket)?;
+        let decode = |(ahead, bytes): (i64, Vec<u8>)| {
+            Ok((ahead, Catalogue::decode(&bytes).ok_or("its answer cannot be decoded")?))
+        };
+        let answers: Vec<_> =
+            ask_all(&sources, |_| Ok(Query::Catalogue)).into_iter().map(|it| it.and_then(decode)).collect();
+        let mut events = Vec::new();
+        for (source, (ahead, catalogue)) in
+            sources.iter().zip(&answers).filter_map(|(source, it)| Some((source, it.as_ref().ok()?)))
+        {
+            let known = catalogue.events.iter();
+            events.extend(known.map(|event| {
+                (event.at.saturating_sub(*ahead).max(0), printable(&event.cause), source.name.clone())
+            }));
+        }
+        let names = sources.iter().filter_map(|it| Some((it.node?.to_string(), it.name.clone()))).collect();
+        Ok(Self { sources, answers, incidents: group(events, &names) })
+    }
+
+    fn list(&self, as_json: bool) {
+        let note = |answer: &Result<(i64, Catalogue), String>| match answer {
+            Ok((_, catalogue)) => (!catalogue.is_recording).then(|| "it is not recording".to_owned()),
+            Err(why) => Some(why.clone()),
+        };
+        let notes: Vec<_> = self
+            .sources
+            .iter()
+            .zip(&self.answers)
+            .filter_map(|(source, it)| Some((source, note(it)?)))
+            .collect();
+        if as_json {
+            let incidents: Vec<_> = self.incidents.iter().map(Incident::to_json).collect();
+            return print_json(json!({ "incidents": incidents, "missing": missing_json(&notes) }));
+        }
+        if self.incidents.is_empty() {
+            say("No incident has been recorded.");
+        } else {
+            let row = |one: &Incident| [one.id(), utc(one.first)[..19].to_owned(), one.description.clone()];
+            print(["ID", "TIME (UTC)", "WHAT HAPPENED"], self.incidents.iter().map(row));
+        }
+        notes.iter().for_each(|(source, why)| say(format_args!("Note on {}: {why}.", source.name)));
+    }
+
+    fn save(&self, id: Option<&str>, last: Option<i64>, output: &Path, as_json: bool) -> Outcome<()> {
+        let (incident, now) = (if last.is_some() { None } else { Some(self.find(id)?) }, unix_now());
+        let (from, at, to) = match incident {
+            Some(one) => (one.first - BEFORE.0 as i64, one.first, one.last.saturating_add(AFTER.0 as i64)),
+            None => (now.saturating_sub(last.unwrap_or(0)), now, i64::MAX),
+        };
+        let windows = ask_all(&self.sources, |place| {
+            let (ahead, _) = self.answers[place].as_ref()?;
+            let [from, at, to] = [from, at, to].map(|time| time.saturating_add(*ahead));
+            Ok(Query::Window { from, at, to })
+        });
+        let (mut body, mut count, mut saved, mut missing) = (Vec::new(), 0, Vec::new(), Vec::new());
+        for (source, window) in self.sources.iter().zip(windows) {
+            match window.map(|(_, bytes)| (parts(&bytes).count(), bytes)) {
+                Err(why) => missing.push((source, why)),
+                Ok((0, _)) => missing.push((source, "it has no recording of that time".into())),
+                Ok((_, bytes)) if body.len() + bytes.len() > SIZE_MAX - (1 << 20) => {
+                    missing.push((source, format!("the file would have more than {} MiB", SIZE_MAX >> 20)));
+                }
+                Ok((found, mut bytes)) => {
+                    body.append(&mut bytes);
+                    count += found as u32;
+                    saved.push(source);
+                }
+            }
+        }
+        if saved.is_empty() {
+            let reasons =
+                joined(missing.iter().map(|(source, why)| format!("\n  {}: {why}", source.name)), "");
+            return Err(Failure::refused(format!("no node has supplied a recording{reasons}")));
+        }
+        let absent = missing.iter().filter_map(|(source, why)| Some((source.node?, why.clone()))).collect();
+        let head = begin(&Record::Collection(
+            Collection { incident: incident.map(|one| one.first), parts: count, missing: absent }.into(),
+        ));
+        create_private(output)
+            .and_then(|mut file| file.write_all(&head).and_then(|()| file.write_all(&body)))
+            .map_err(|error| Failure::refused(format!("{}: {error}", output.display())))?;
+        let size = head.len() + body.len();
+        if as_json {
+            let nodes: Vec<Option<IpAddr>> = saved.iter().map(|source| source.node).collect();
+            let (incident, file) = (incident.map(Incident::to_json), output.to_string_lossy());
+            print_json(
+                json!({ "incident": incident, "file": file, "bytes": size, "nodes": nodes, "missing": missing_json(&missing) }),
+            );
+            return Ok(());
+        }
+        let what = incident.map_or_else(
+            || "the most recent time".to_owned(),
+            |one| format!("incident {} ({})", one.id(), one.description),
+        );
+        say(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
+        say(format_args!(
+            "It has the recordings of {}.",
+            joined(saved.iter().map(|source| &source.name), ", ")
+        ));
+        missing.iter().for_each(|(source, why)| say(format_args!("No recording of {}: {why}.", source.name)));
+        Ok(())
+    }
+
+    /// An id may be off by a second or two, if it comes from another host or other nodes were reachable then.
+    fn find(&self, id: Option<&str>) -> Outcome<&Incident> {
+        let Some(id) = id else {
+            let none = "no incident has been recorded (`--last 5m` saves the most recent time)";
+            return self.incidents.last().ok_or_else(|| Failure::refused(none));
+        };
+        let expected = "(expected an ID that `standin incident list` shows)";
+        let time = time_of(id)
+            .ok_or_else(|| Failure::usage(format!("{id:?} is not an incident's ID {expected}")))?;
+        let is_near =
+            |one: &&Incident| (one.first - 3 * SECOND..=one.last.saturating_add(2 * SECOND)).contains(&time);
+        let nearest = self.incidents.iter().filter(is_near).min_by_key(|one| one.first.abs_diff(time));
+        nearest.ok_or_else(|| Failure::refused(format!("there is no incident {id} {expected}")))
+    }
+}
+
+impl Incident {
+    /// `20261218T213533Z`
+    fn id(&self) -> String {
+        format!("{}Z", utc(self.first)[..19].replace(['-', ':'], "").replace(' ', "T"))
+    }
+
+    fn to_json(&self) -> Value {
+        let time = |micros| format!("{}Z", utc(micros).replace(' ', "T"));
+        let causes: Vec<_> = self
+            .causes
+            .iter()
+            .map(|(cause, nodes)| json!({ "cause": cause, "seen_by": Vec::from_iter(nodes.keys()) }))
+            .collect();
+        json!({
+            "id": self.id(), "time": time(self.first), "until": time(self.last), "causes": causes,
+            "description": self.description,
+        })
+    }
+}
+
+fn time_of(id: &str) -> Option<i64> {
+    let part = |from, to| id.get(from..to);
+    let text =
+        format!("{}-{}-{}:{}:{}", part(0, 4)?, part(4, 6)?, part(6, 11)?, part(11, 13)?, id.get(13..)?);
+    Some(humantime::parse_rfc3339(&text).ok()?.duration_since(std::time::UNIX_EPOCH).ok()?.as_micros() as i64)
+}
+
+/// Makes incidents of events, each of which is a time, a mark and a node.
+fn group(mut events: Vec<(i64, String, String)>, names: &Names) -> Vec<Incident> {
+    events.sort();
+    let (mut incidents, mut places) = (Vec::<Incident>::new(), BTreeMap::new());
+    for (at, mark, node) in events {
+        let (cause, details) =
+            mark.strip_suffix(')').and_then(|it| it.split_once(" (")).unwrap_or((&mark, ""));
+        if incidents.last().is_none_or(|open| at - open.last > GAP_MAX || at - open.first > LENGTH_MAX) {
+            incidents.push(Incident { first: at, last: at, causes: Vec::new(), description: String::new() });
+            places.clear();
+        }
+        let open = incidents.last_mut().expect("there is one by now");
+        let place = *places.entry(cause.to_owned()).or_insert_with(|| {
+            open.causes.push((cause.to_owned(), BTreeMap::new()));
+            open.causes.len() - 1
+        });
+        open.causes[place]
+            .1
+            .entry(node)
+            .or_default()
+            .extend(details.split_terminator("; ").map(String::from));
+        open.last = at;
+    }
+    incidents.iter_mut().for_each(|one| one.description = describe(&one.causes, names));
+    incidents
+}
+
+fn missing_json(missing: &[(&Source, String)]) -> Vec<Value> {
+    missing.iter().map(|(source, why)| json!({ "node": source.node, "reason": why })).collect()
+}
+
+/// Opens a file that only its owner may read, even if it exists. A device or a pipe keeps its mode.
+fn create_private(path: &Path) -> std::io::Result<File> {
+    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    if file.metadata()?.is_file() {
+        // Not every file system has modes.
+        let _ = file.set_permissions(std::fs::Permissions::from_mode(0o600));
+    }
+    Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_that_are_close_in_time_are_one_incident() {
+        let events = [
+            (100, "node c lost", "a"),
+            (101, "lease lapsed", "c"),
+            (105, "node c lost", "b"),
+            (120, "daemon crashed", "b"),
+        ];
+        let incidents = group(
+            events.map(|(at, cause, node)| (at * SECOND, cause.into(), node.into())).into(),
+            &Names::new(),
+        );
+        let rows: Vec<_> = incidents.iter().map(|one| format!("{} {}", one.id(), one.description)).collect();
+        assert_eq!(
+            rows,
+            ["19700101T000140Z node c lost; lease lapsed on c", "19700101T000200Z daemon crashed on b"]
+        );
+        assert_eq!((time_of(&incidents[1].id()), time_of("1970é")), (Some(120 * SECOND), None));
+    }
+
+    #[test]
+    fn a_node_that_is_cut_off_does_not_make_the_others_lost() {
+        let marks = [
+            ("lease lapsed", "a"),
+            ("node b lost", "a"),
+            ("node c lost", "a"),
+            ("node 10.0.0.1 lost", "b"),
+            ("node 10.0.0.1 lost", "c"),
+            ("cable pulled (no link on eth0)", "a"),
+        ];
+        let described = |count| {
+            let events = marks.iter().take(count).map(|&(mark, node)| (0, mark.into(), node.into()));
+            group(events.collect(), &[("10.0.0.1".into(), "a".into())].into()).remove(0).description
+        };
+        assert_eq!(described(4), "node a cut off; node c lost");
+        assert_eq!(described(5), "node a cut off");
+        assert_eq!(described(6), "cable pulled on a (no link on eth0)");
+    }
+}

@@ -1,0 +1,467 @@
+//! Finds what would keep a configuration from working on this host, without changing anything.
+//!
+//! | warning | not reported for | also from |
+//! |---|---|---|
+//! | another machine answers for an address | claimed addresses, and those that the local daemon's cluster serves. Without a local daemon, that machine may be another node | |
+//! | an address is in none of its interface's networks | `lo`; an interface without its own address of that family; claimed and link-local addresses; /32 and /128 with an `address-up` hook | `plan`, `reload`, the log |
+//! | a check tests the floating address that depends on it | the content of scripts. Only `check` and `plan` resolve host names | `plan`, `reload`, the log |
+//! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
+
+mod client_links;
+pub(super) mod health;
+mod http_ports;
+mod ipv6;
+mod network_manager;
+mod other_holders;
+mod peers;
+pub(super) mod unsafe_files;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
+use std::path::{Path, PathBuf};
+
+use crate::checks::units::WatchedUnit;
+use crate::checks::{late_network, next_start};
+use crate::command::other_programs::{self, OtherProgram};
+use crate::config::host::{Host, Role};
+use crate::config::sources::Sources;
+use crate::config::words::joined;
+use crate::config::{self, ClusterFile, Tolerance};
+use crate::net::fence::{Fence, packet_fence};
+use crate::os::instance;
+use crate::os::realtime::may_change_addresses;
+use crate::report::protection;
+use nix::unistd::geteuid;
+use serde::Serialize;
+use standin_cluster::{CheckConfig, HostName, Status, summarise};
+use standin_leases::node_list_file;
+
+use self::health::CheckResult;
+use super::client::Client;
+
+/// What was found.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    /// The daemon would not start, or not serve.
+    pub(crate) wrong: Vec<String>,
+    /// What root would run although another user can change it. A reload and a first start refuse that, but no restart does.
+    pub(crate) unsafe_files: Vec<String>,
+    /// Odd, and perhaps meant.
+    pub(crate) warnings: Vec<String>,
+    /// Warnings that a correct setup has too.
+    pub(crate) expected: Vec<String>,
+    /// How a correct setup could be safer.
+    pub(crate) advice: Vec<String>,
+    /// The result of each health check.
+    pub(crate) checks: Vec<CheckResult>,
+    /// How each unit would be watched.
+    pub(crate) units: Vec<WatchedUnit>,
+    /// What would keep addresses without a lease off the network here.
+    pub(crate) fence: Option<FenceHere>,
+    /// What the option `timing` means with that fence.
+    pub(crate) timing: Option<Tolerance>,
+    /// The file with the cluster's key.
+    pub(crate) key: Option<PathBuf>,
+    /// The files that were read from `standin.d`.
+    pub(crate) fragments: Vec<String>,
+    /// The name of this host's node.
+    pub(crate) node_name: Option<HostName>,
+    /// The addresses whose interface depends on the host, by the one that they have here.
+    pub(crate) interfaces: BTreeMap<String, Vec<IpAddr>>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct FenceHere {
+    #[serde(skip)]
+    fence: Fence,
+    /// As the option `fence` has it.
+    pub(crate) uses: &'static str,
+    /// Why it is not `packets`, if that was wanted.
+    pub(crate) why: Option<String>,
+}
+
+impl Findings {
+    /// What the file alone tells.
+    fn of(file: &ClusterFile) -> Self {
+        let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
+        Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
+    }
+
+    /// Adds what the timing means with the fence that was found.
+    fn with_timing(mut self, file: &ClusterFile) -> Self {
+        let tolerance = file.tolerance(self.fence.as_ref().map(|here| here.fence));
+        self.warnings.extend(file.timing_warnings(&tolerance));
+        Self { timing: Some(tolerance), ..self }
+    }
+}
+
+/// How much is examined.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Scope<'a> {
+    /// Only the files. Nothing is sent or run.
+    File,
+    /// Also this host, its health checks and the other nodes.
+    Host {
+        /// The daemon's socket, if it is not the default.
+        socket: Option<&'a Path>,
+        /// Whether checks that are commands run too.
+        run_commands: bool,
+        /// The names of those that run in any case.
+        also_run: &'a [String],
+        /// The kinds that go to [`Findings::expected`], instead of being warnings or errors.
+        expected: &'a [Kind],
+        /// The addresses that a member without a running daemon has in its present file.
+        installed: &'a [IpAddr],
+    },
+}
+
+/// A kind of finding that a command may have reason to expect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// The key file is missing, or cannot be used.
+    UnusableKey,
+    /// Another machine answers for an address.
+    OtherHolder,
+    /// Another program on this host manages the addresses.
+    OtherProgram,
+    /// This host cannot use the packet fence, and the file names no other.
+    FenceFallback,
+}
+
+/// Examines the configuration at `path`. Blocks for some seconds.
+pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
+    let mut findings = match (config::read_with_sources(path), scope) {
+        (Ok((file, _)), Scope::File) => Findings::of(&file).with_timing(&file),
+        (Ok((file, sources)), Scope::Host { socket, run_commands, also_run, expected, installed }) => {
+            let may_run = |check: &CheckConfig| run_commands || also_run.contains(&check.name);
+            on_this_host(path, &file, &sources, running(socket).as_ref(), (expected, installed), may_run)
+                .with_timing(&file)
+        }
+        (Err(why), _) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
+    };
+    findings.warnings.extend(config::sources::ignored_file_warnings(path));
+    findings
+}
+
+/// What the daemon here sees, if one runs. ctdbd answers too, but it is another program.
+pub(super) fn running(socket: Option<&Path>) -> Option<Status> {
+    let status = Client::open(socket).ok()?.status();
+    let status = status.inspect_err(|failure| super::table::error(&failure.what)).ok()?;
+    let has_ctdbd = || other_programs::running().iter().any(|program| program.name == "ctdbd");
+    (status.config_file.is_some() || !has_ctdbd()).then_some(status)
+}
+
+fn on_this_host(
+    path: &Path,
+    file: &ClusterFile,
+    sources: &Sources,
+    running: Option<&Status>,
+    (expected, installed): (&[Kind], &[IpAddr]),
+    may_run: impl Fn(&CheckConfig) -> bool,
+) -> Findings {
+    let mut findings = Findings::of(file);
+    // Another user cannot read the key, and need not.
+    if geteuid().is_root() {
+        let list =
+            if expected.contains(&Kind::UnusableKey) { &mut findings.expected } else { &mut findings.wrong };
+        list.extend(file.keys().err());
+    }
+    findings.wrong.extend(node_list_damage(file));
+    findings.warnings.extend(file.status_group_problem());
+    if let Some(status) = running {
+        add_daemon_findings(file, status, &mut findings);
+    }
+    late_network::wait_for_tentative(file);
+    let host = match Host::read() {
+        Ok(host) => host,
+        Err(error) => {
+            findings.wrong.push(format!("cannot list this host's addresses: {error}"));
+            return findings;
+        }
+    };
+    let file = &with_interfaces(path, file, &host, running, &mut findings);
+    if !may_change_addresses() {
+        let why = "cannot check the permission to change addresses: run this command as root, or with `sudo`";
+        findings.warnings.push(why.to_owned());
+    } else {
+        findings.fence = Some(fence_here(file, &host, running));
+    }
+    let role = file.role_of(&host);
+    let Some(own) = role.node else {
+        let nodes = joined(file.nodes.iter().map(|node| file.describe_node(*node)), ", ");
+        findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
+        return findings;
+    };
+    if let Some(why) = role.instance_refusal() {
+        findings.wrong.push(format!("{}: {why}", path.display()));
+        return findings;
+    }
+    findings.unsafe_files = unsafe_files::refusals(path, file, running);
+    findings.advice.extend(unsafe_files::draft_advice(path, running));
+    findings.node_name = file.names.get(&own).copied();
+    let located = |what: &String| file.located(path, what);
+    findings.wrong.extend(role.complaints(&host).iter().map(located));
+    findings.warnings.extend(file.path_warnings(own, &host));
+    if file.new_cluster == Some(false)
+        && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join))
+    {
+        let why = "`new-cluster = false`, and this host has no stored node list: it will only join a running cluster \
+                   (remove the option to found one)";
+        findings.warnings.push(why.to_owned());
+    }
+    let mut expected_holders = Vec::new();
+    if !role.is_witness {
+        let file = &file.own_part(role.node);
+        let fallback = findings.fence.as_ref().and_then(|fence| fence.why.as_deref());
+        if let Some(why) = fallback
+            && !file.addresses.is_empty()
+        {
+            let is_expected = expected.contains(&Kind::FenceFallback);
+            let list = if is_expected { &mut findings.expected } else { &mut findings.wrong };
+            list.push(standin_cluster::Fence::describe_refusal(why));
+        }
+
+        let unmet = sources.check_requirements(file).err().unwrap_or_default();
+        // Another user may not be permitted to read what the daemon can.
+        let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
+        list.extend(unmet.lines().map(str::to_owned));
+        let units = file.unit_findings(own, None, |_| true);
+        findings.wrong.extend(units.errors.iter().map(located));
+        findings.warnings.extend(units.warnings.iter().map(located));
+        findings.units = units.units;
+        findings.wrong.extend(file.claim_errors().iter().map(located));
+        findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
+        let mut ignored = Findings::default();
+        let of_programs = if expected.contains(&Kind::OtherProgram) { &mut ignored } else { &mut findings };
+        let served = look_for_programs(file, &host, of_programs);
+        findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
+        look_for_links(file, &host, &role, &mut findings);
+        let loaded = running.iter().flat_map(|status| &status.addresses).map(|one| one.address);
+        ipv6::look_for_disabled(
+            file,
+            &host,
+            &loaded.chain(installed.iter().copied()).collect(),
+            &mut findings,
+        );
+        findings.warnings.extend(file.network_warnings());
+        findings.warnings.extend(network_manager::warnings(file));
+        findings.warnings.extend(subnet_warnings(file, &host, running));
+        findings.expected.extend(client_links::beaten_routes(file, &host));
+        findings.expected.extend(client_links::unasked_gateways(file, own, &host, running));
+        findings.advice.extend(client_links::heartbeat_advice(file, own, &host));
+        let is_safe = findings.unsafe_files.is_empty();
+        findings.checks = health::run(file, running, |check| is_safe && may_run(check));
+        findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
+        let list = if expected.contains(&Kind::OtherHolder) {
+            &mut expected_holders
+        } else {
+            &mut findings.warnings
+        };
+        list.extend(other_holders::warnings(file, &host, running));
+        if running.is_none() {
+            look_for_addresses(file, &host, &served, &mut findings);
+        }
+    }
+    findings.warnings.extend(file.own_part(role.node).hook_warnings(role.is_witness));
+    let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
+    let port = config::effective_port(file.port);
+    // A daemon that runs has its own port, and needs a new one only after its restart.
+    if running.is_none_or(|status| config::effective_port(status.configured_port) != port) {
+        file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
+    }
+    findings.warnings.extend(http_ports::warnings(file, own, running.is_some()));
+    let peers = peers::examine(file, own, is_here, running);
+    findings.warnings.extend(peers.warnings);
+    findings.expected.extend(peers.not_started);
+    findings.expected.extend(expected_holders);
+    findings
+}
+
+/// Adds what only the running daemon can know. Neither a disabled service nor a pair that has lost its beacons fails `--strict`.
+fn add_daemon_findings(file: &ClusterFile, status: &Status, findings: &mut Findings) {
+    if !file.no_beacons && file.nodes.len() == 2 {
+        if let Some(problem) = protection::never_passed(status) {
+            findings.warnings.push(problem.to_string());
+        } else if protection::lacks_beacons(status) {
+            findings.expected.extend(file.pair_warning());
+        }
+    }
+    let Some(why) = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref()) else { return };
+    let finding = format!("this host would not come back after a reboot: {}", why.trim_end_matches(" there"));
+    if why.contains(next_start::NOT_ENABLED) {
+        findings.expected.push(finding);
+    } else if why.contains(next_start::KEY_REPLACED) {
+        findings.warnings.push(finding);
+    }
+}
+
+/// The file with the interfaces that this host would use.
+fn with_interfaces(
+    path: &Path,
+    file: &ClusterFile,
+    host: &Host,
+    running: Option<&Status>,
+    findings: &mut Findings,
+) -> ClusterFile {
+    let mut file = file.clone();
+    let unchosen = file.choose_interfaces(host, floating(running));
+    findings.wrong.extend(unchosen.iter().map(|it| file.located(path, &it.finding)));
+    for one in file.host_specific() {
+        for name in &one.interfaces {
+            findings.interfaces.entry(name.clone()).or_default().push(one.address);
+        }
+    }
+    file
+}
+
+/// What would leave addresses unreachable, for `plan` and `reload`.
+pub(super) fn address_warnings(path: &Path, file: &ClusterFile, running: &Status) -> Vec<String> {
+    let (host, mut findings) = (Host::read().unwrap_or_default(), Findings::default());
+    let file = with_interfaces(path, file, &host, Some(running), &mut findings);
+    let own = file.role_of(&host).node;
+    let forbidden: BTreeSet<_> = file
+        .addresses
+        .iter()
+        .filter(|address| !address.nodes.is_empty() && !file.permits(own, address))
+        .map(|address| address.public.address)
+        .collect();
+    let is_left = |address: &IpAddr| forbidden.contains(address);
+    let left = summarise(running.only_on(running.this_node).filter(is_left)).map(|addresses| format!(
+"this host may no longer serve {addresses}, and no other can yet: expect downtime until one of the new `nodes` is reloaded"));
+    let subnets = subnet_warnings(&file, &host, Some(running));
+    [findings.wrong, file.floating_target_warnings(), subnets, Vec::from_iter(left)].concat()
+}
+
+fn floating(running: Option<&Status>) -> impl Iterator<Item = IpAddr> {
+    running.into_iter().flat_map(|status| &status.addresses).map(|one| one.address)
+}
+
+fn subnet_warnings(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Vec<String> {
+    file.subnet_warnings(host, floating(running))
+}
+
+/// Why a daemon would refuse the stored node list.
+fn node_list_damage(file: &ClusterFile) -> Option<String> {
+    let stored = fs::read(instance::state_directory().join("nodes")).ok()?;
+    node_list_file::open(&stored, &file.nodes).err().map(instance::in_message)
+}
+
+/// Whether this host is known to have stored no node list that names it.
+fn lacks_node_list(own: IpAddr) -> bool {
+    match fs::read_to_string(instance::state_directory().join("nodes")) {
+        Ok(list) => !list.split_whitespace().any(|word| word.parse() == Ok(own)),
+        Err(error) => error.kind() == ErrorKind::NotFound,
+    }
+}
+
+/// The fence that a daemon would use with this file, judged by the interfaces as they are. A daemon that runs and has fallen
+/// back knows better: what keeps displacing the fence cannot be seen at one moment.
+fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> FenceHere {
+    if file.role_of(host).is_witness {
+        // It attaches nothing, so nothing can make it fall back.
+        let fence = file.fence.unwrap_or(Fence::Packets);
+        return FenceHere { fence, uses: fence.name(), why: None };
+    }
+    let own = file.own_part(file.role_of(host).node);
+    let interfaces = own.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
+    let daemon = running.and_then(|status| status.node(status.this_node)).filter(|node| !node.witness);
+    let fallback = daemon.and_then(|node| node.fence_fallback.clone());
+    let has_packet_fence = daemon.is_some_and(|node| node.fence == Some(standin_cluster::Fence::Packets));
+    let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
+        (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
+        // This command may have fewer capabilities than the daemon.
+        (_, Some(_)) if has_packet_fence && !packet_fence::is_permitted() => (Fence::Packets, None),
+        found => found,
+    };
+    FenceHere { fence, uses: fence.name(), why }
+}
+
+/// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
+fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
+    for name in &role.absent {
+        findings.warnings.push(format!("there is no interface {name} here: it will be used when it appears"));
+    }
+    let wanted: BTreeSet<_> = file.addresses.iter().map(|address| &address.public.interfaces).collect();
+    for interfaces in wanted {
+        let mut here = interfaces.iter().filter_map(|name| host.interfaces.get(name)).peekable();
+        if here.peek().is_some() && here.all(|up| !up) {
+            let names = interfaces.join(", ");
+            let why = format!("{names} is down, or has no link: its addresses are not served here");
+            findings.warnings.push(why);
+        }
+    }
+}
+
+/// Two programs must not manage the same addresses on one host. Returns those that others serve here now.
+fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -> BTreeSet<IpAddr> {
+    let enabled = other_programs::of_enabled_keepalived();
+    if let Some(common) =
+        summarise(file.addresses.iter().map(|one| one.public.address).filter(|one| enabled.contains(one)))
+    {
+        findings.warnings.push(format!(
+            "keepalived is enabled here, and would serve {common} too after a reboot: run `systemctl disable keepalived`"
+        ));
+    }
+    let mut all = BTreeSet::new();
+    for OtherProgram { name, addresses } in other_programs::running() {
+        let mut in_file = file.addresses.iter().map(|address| address.public.address);
+        let has_common = in_file.any(|address| addresses.contains(&address));
+        let here: Vec<_> = addresses.iter().filter(|address| host.addresses.contains_key(address)).collect();
+        let serves = match &here[..] {
+            [] => "currently serves no address here".to_owned(),
+            here => format!("serves {}", joined(here, ", ")),
+        };
+        let is_read = || name == "ctdbd" || name == "keepalived" && other_programs::can_read_keepalived();
+        if addresses.is_empty() && is_read() {
+            // It only keeps Samba's databases, or does what is not VRRP.
+        } else if !has_common {
+            findings.warnings.push(format!("{name} runs here too, and {serves}"));
+        } else if name == "ctdbd" {
+            findings.wrong.push(format!(
+                "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
+                 public_addresses to run both, as docs/ctdb/samba.md explains"
+            ));
+        } else {
+            findings.wrong.push(format!(
+                "{name} runs here and {serves}: stop it before the daemon starts on this host; \
+                 docs/guides/migrate.md explains how to switch over"
+            ));
+        }
+        all.extend(here);
+    }
+    all
+}
+
+/// An address of the cluster belongs into no other configuration of the host.
+fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>, findings: &mut Findings) {
+    for public in file.addresses.iter().map(|one| &one.public).filter(|one| !served.contains(&one.address)) {
+        if let Some(interface) = host.interface_with(public) {
+            let address = public.address;
+            let instead = match interface.as_str() {
+                "lo" => "; an IPVS real server needs a local route instead, as docs/guides/ipvs.md explains",
+                _ => "",
+            };
+            findings.warnings.push(format!(
+                "{address} is on {interface} although no daemon runs here: remove it from the host's network \
+                 configuration{instead}"
+            ));
+        }
+    }
+}
+
+/// The daemon needs its port for TCP and UDP.
+fn try_ports(own: IpAddr, port: u16, findings: &mut Findings) {
+    let at = SocketAddr::new(own, port);
+    let tried = [("TCP", TcpListener::bind(at).map(drop)), ("UDP", UdpSocket::bind(at).map(drop))];
+    for (protocol, tried) in tried {
+        match tried {
+            Ok(()) => {}
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {
+                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}: stop it, or set another `port` on all nodes"));
+            }
+            Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
+        }
+    }
+}

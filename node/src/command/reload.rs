@@ -1,0 +1,140 @@
+//! `standin reload`: the daemon on this host reads its file again, and reports the result.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde_json::json;
+use standin_cluster::{CheckStatus, Config, Request, Response, Status};
+
+use super::client::Client;
+use super::failure::{CONFIG, Failure, Outcome, well_if};
+use super::read_timeout::read_config;
+use super::{nodes, services, table};
+use crate::config::host::Host;
+use crate::report::node_lists;
+use crate::state_files::last_reload::pending_renumbering;
+
+/// How long to wait for the cluster to commit the file's nodes.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome {
+    let before = client.status()?;
+    let Some(path) = &before.config_file else {
+        return Err(Failure::no_daemon("the daemon on this host does not use a standin.toml"));
+    };
+    let file = read_config(Path::new(path))?;
+    let address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);
+    if client.is_read_only() {
+        return Err(Failure::no_daemon("permission denied: only root may reload, so use `sudo`"));
+    }
+    let request = if force { Request::ForceReload } else { Request::Reload };
+    let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {
+        return Err(Failure::refused("the daemon does not report the result of the reload"));
+    };
+    let leaves = Host::read().is_ok_and(|host| file.role_of(&host).node.is_none());
+    let is_committed = |status: &Status| nodes::are_exactly(status, &file.nodes);
+    let committed =
+        errors.is_empty() && !leaves && is_committed(&client.wait_until(COMMIT_TIMEOUT, is_committed)?);
+    let status = client.status()?;
+    let quorum_lost = errors.is_empty() && !leaves && status.quorum_lost;
+    let failing = if errors.is_empty() { newly_failing(&before, &status) } else { Vec::new() };
+    let stopping = if errors.is_empty() { stopping_units(&before, &file.to_config()) } else { Vec::new() };
+    let still_lost = without_own_address(&status);
+    let mut accepted = without_own_address(&before);
+    accepted.retain(|name| errors.is_empty() && !still_lost.contains(name));
+    if as_json {
+        let mut object =
+            json!({ "wrong": errors, "needs_restart": needs_restart, "nodes_in_force": committed });
+        if quorum_lost {
+            object["quorum_lost"] = true.into();
+        }
+        if !failing.is_empty() {
+            object["failing_checks"] =
+                failing.iter().map(|check| json!({ "name": check.name, "failure": check.failure })).collect();
+        }
+        if !stopping.is_empty() {
+            object["units_stopped"] = json!(stopping);
+        }
+        if !accepted.is_empty() {
+            object["accepted_address_losses"] = json!(accepted);
+        }
+        table::print_json(object);
+    } else if errors.is_empty() {
+        table::say(format_args!("The daemon now uses {path}."));
+        address_warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
+        needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
+        failing.iter().for_each(|check| table::paragraph(&warning(check)));
+        for unit in &stopping {
+            table::say(format_args!(
+                "Unit {unit} stops on this host: no address here has it in `units` any more."
+            ));
+        }
+        for name in &accepted {
+            table::paragraph(&format!(
+                "Note: {name} had lost the host's own address. That now counts as intended, so this host may serve there again."
+            ));
+        }
+        for name in &still_lost {
+            table::paragraph(&format!(
+                "Note: {name} still lacks the host's own address. If that is intended, reload once more without changing the file."
+            ));
+        }
+        if leaves {
+            table::say(
+                "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
+            );
+        } else if quorum_lost {
+            if !committed {
+                table::say("Its `nodes` cannot take effect without a quorum.");
+            }
+            node_lists::advice(&status).iter().for_each(|advice| table::paragraph(advice));
+        } else if !committed && pending_renumbering(&status).is_none() {
+            table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
+        }
+    } else {
+        errors.iter().for_each(table::say);
+        table::say("The reload failed; the daemon keeps its previous configuration.");
+    }
+    Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+}
+
+/// The interfaces of this host that have lost an own address.
+fn without_own_address(status: &Status) -> Vec<String> {
+    let interfaces = status.node(status.this_node).into_iter().flat_map(|node| &node.interfaces);
+    interfaces.filter(|one| one.has_lost_own_address()).map(|one| one.name.clone()).collect()
+}
+
+/// The units that run on this host, and that none of its addresses names in `config`.
+fn stopping_units(before: &Status, config: &Config) -> Vec<String> {
+    let holder = |address| Some(before.node(before.holder(address)?)?.address);
+    let all = services::stopping_units(before, config, holder).into_iter();
+    all.filter(|(node, _)| *node == before.this_node).map(|(_, unit)| unit).collect()
+}
+
+/// The checks that fail on this host, but for checks of addresses that did so before: on a standby that is normal.
+fn newly_failing(before: &Status, after: &Status) -> Vec<CheckStatus> {
+    let down = |status: &Status| -> Vec<CheckStatus> {
+        let checks = status.node(status.this_node).into_iter().flat_map(|node| &node.checks);
+        checks.filter(|check| check.up == Some(false) && check.failures > 0).cloned().collect()
+    };
+    let ineligible = |status: &Status| {
+        status.addresses.iter().filter(|one| !one.eligible.contains(&status.this_node)).count()
+    };
+    let (known, mut failing) = (down(before), down(after));
+    if ineligible(after) <= ineligible(before) {
+        failing.retain(|check| !check.for_addresses || !known.contains(check));
+    }
+    failing
+}
+
+fn warning(CheckStatus { name, failure, for_addresses, serves_last, .. }: &CheckStatus) -> String {
+    let effect = match (for_addresses, serves_last) {
+        (true, _) => "That affects the addresses that name it",
+        (false, true) => "This host serves only what no other can",
+        (false, false) => "This host serves no address until it passes",
+    };
+    format!(
+        "warning: check {name} fails on this host: {failure}. {effect}. If the check is wrong, correct it before you \
+         reload other hosts."
+    )
+}

@@ -1,0 +1,115 @@
+//! The last move of each address, for `standin status` and `standin watch`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::Serialize;
+use standin_cluster::{AddressStatus, MoveStage, Status, rounded_up};
+
+use crate::command::read_timeout::hangs;
+use crate::command::{table, terminal};
+use crate::config::words::joined;
+use crate::runtime::moves_file::{Record, read_records, settled};
+use crate::state_files::ctdb_moves;
+
+/// How long a status waits for the stored history. It is printed without that if the disk hangs.
+const HISTORY_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// A move or an outage, with the field names of `standin why --json`.
+#[derive(PartialEq, Eq, Serialize)]
+pub(in crate::command) struct ShownMove {
+    time: String,
+    from_address: Option<IpAddr>,
+    to_address: Option<IpAddr>,
+    why: String,
+}
+
+impl ShownMove {
+    /// The last move that the running daemon has seen.
+    pub(in crate::command) fn of(address: &AddressStatus) -> Option<Self> {
+        let last = address.last_move.as_ref()?;
+        let time = table::timestamp_of(last.unix_micros);
+        Some(Self { time, from_address: last.from, to_address: last.to, why: last.why.clone() })
+    }
+
+    /// `from web1 to web2: REASON`.
+    pub(in crate::command) fn describe(&self, status: &Status) -> String {
+        format!("{}: {}", self.ends(status), self.why)
+    }
+
+    fn ends(&self, status: &Status) -> String {
+        let name = |host: Option<IpAddr>| {
+            let Some(host) = host else { return "no node".to_owned() };
+            let node = status.nodes.iter().find(|node| node.address == host);
+            node.and_then(|node| node.host_name).map_or_else(|| host.to_string(), String::from)
+        };
+        let from = name(self.from_address);
+        let to = name(self.to_address);
+        if from == to { format!("an outage on {to}") } else { format!("from {from} to {to}") }
+    }
+}
+
+/// The last move of each address that has moved. Those from before the daemon's start come from its stored history.
+pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove> {
+    let mut all: BTreeMap<_, _> =
+        status.addresses.iter().filter_map(|one| Some((one.address, ShownMove::of(one)?))).collect();
+    let file = ctdb_moves::file_of(socket);
+    if status.config_file.is_none() || all.len() == status.addresses.len() || hangs(&file, HISTORY_TIMEOUT) {
+        return all;
+    }
+    let mut stored: BTreeMap<_, Vec<Record>> = BTreeMap::new();
+    for one in read_records(&file).unwrap_or_default() {
+        stored.entry(one.moved.address).or_default().push(one);
+    }
+    for (address, records) in stored.into_iter().filter(|(address, _)| status.address(*address).is_some()) {
+        let mut records = settled(records.into_iter());
+        records.retain(|one| one.stage == MoveStage::Final);
+        // The first placement is no move.
+        if records.iter().any(|one| one.from_address.is_some())
+            && let Some(Record { moved, from_address, to_address, .. }) = records.pop()
+        {
+            all.entry(address).or_insert(ShownMove {
+                time: moved.time,
+                from_address,
+                to_address,
+                why: moved.why,
+            });
+        }
+    }
+    all
+}
+
+/// Whether the failure of a service that has caused a move is still among the problems.
+fn is_shown_as_problem(status: &Status, why: &str) -> bool {
+    let mut services = status.addresses.iter().flat_map(|one| &one.services);
+    services.any(|one| {
+        one.problem.as_ref().is_some_and(|problem| why.contains(&one.name) && why.ends_with(problem))
+    })
+}
+
+/// Prints them, oldest first. Addresses that moved together share an entry. Returns whether there were any.
+pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> bool {
+    let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
+    for (address, one) in moves {
+        // A move is recorded two seconds after it. Until then the one before would contradict the table.
+        let holder = status.address(*address).and_then(|it| status.node(it.node?)).map(|node| node.address);
+        if status.knows_holders() && holder != one.to_address {
+            continue;
+        }
+        groups.entry((table::moment(&one.time), one.ends(status), &one.why)).or_default().push(*address);
+    }
+    for ((time, ends, why), addresses) in &groups {
+        let seconds = || humantime::parse_rfc3339_weak(time).ok()?.elapsed().ok()?.as_secs().try_into().ok();
+        let ago = seconds().map(|seconds| format!(" ({} ago)", rounded_up(seconds))).unwrap_or_default();
+        let what = format!("Last move of {}: {time} UTC{ago}, {ends}", joined(addresses, ", "));
+        if terminal::is_terminal() {
+            table::item(format_args!("{what}."));
+            table::cause(if is_shown_as_problem(status, why) { "" } else { why });
+        } else {
+            table::item(format_args!("{what}: {why}."));
+        }
+    }
+    !groups.is_empty()
+}

@@ -1,0 +1,132 @@
+//! What is printed: columns for people, objects for programs.
+
+use std::fmt::Display;
+use std::io::{self, Write as _};
+use std::iter::once;
+use std::process::exit;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::failure::{OUT, WELL};
+use super::terminal::{self, Colour};
+use super::wrap::{self, Break};
+use crate::os::instance;
+pub(super) use crate::report::times::{moment, timestamp_of};
+
+/// Whether the command has nothing to do but print.
+static ONLY_PRINTS: AtomicBool = AtomicBool::new(false);
+/// Why a line could not be written.
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// From now on the process ends when its output fails. Any other command has to finish its work.
+pub(super) fn end_with_output() {
+    ONLY_PRINTS.store(true, Ordering::Relaxed);
+}
+
+/// Whether a line could not be written.
+pub(super) fn has_lost_output() -> bool {
+    WRITE_ERROR.get().is_some()
+}
+
+/// Rows of words below their titles, as wide as they have to be. Only a terminal gets wrapped lines.
+pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    if terminal::is_terminal() {
+        return print_wrapped(titles, rows);
+    }
+    let rows: Vec<_> = once(titles.map(str::to_owned)).chain(rows).collect();
+    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
+    let widths: [usize; N] = std::array::from_fn(width);
+    for row in &rows {
+        let cells: Vec<_> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
+        say(cells.join("  ").trim_end());
+    }
+}
+
+/// The same in wrapped lines.
+pub(crate) fn print_wrapped<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+    let rows = once(titles.map(str::to_owned)).chain(rows.map(|row| row.map(instance::in_commands)));
+    write_lines(&wrap::table(&Vec::from_iter(rows)));
+}
+
+/// A wrapped table with a [`cause`] below each row.
+pub(super) fn print_with_causes<'a, const N: usize>(
+    titles: [&str; N],
+    rows: impl Iterator<Item = ([String; N], &'a str)>,
+) {
+    let (rows, causes): (Vec<_>, Vec<_>) = once((titles.map(str::to_owned), "")).chain(rows).unzip();
+    for (lines, text) in wrap::table_rows(&rows).iter().zip(causes) {
+        write_lines(lines);
+        cause(text);
+    }
+}
+
+/// Indented lines that explain the one before; none for an empty text.
+pub(super) fn cause(text: &str) {
+    if !text.is_empty() {
+        write_lines(&wrap::lines(&instance::in_commands(format!("  {text}")), 4, Break::Word));
+    }
+}
+
+/// Wrapped text that may begin with spaces. Its further lines are indented by two more.
+pub(super) fn indented(text: &str) {
+    let indent = text.len() - text.trim_start().len() + 2;
+    write_lines(&wrap::lines(&instance::in_commands(text.into()), indent, Break::Word));
+}
+
+/// One JSON object on a line of its own, with the version of its form.
+pub(crate) fn print_json(mut object: serde_json::Value) {
+    object["version"] = 1.into();
+    say(object);
+}
+
+/// Prints wrapped text. A command in backticks stays on one line.
+pub(crate) fn paragraph(text: &str) {
+    write_lines(&wrap::lines(&instance::in_commands(text.into()), 0, Break::Word));
+}
+
+/// Prints one of several statements in wrapped lines. Its further lines are indented.
+pub(crate) fn item(text: impl Display) {
+    write_lines(&wrap::lines(&instance::in_commands(text.to_string()), 2, Break::Clause));
+}
+
+/// An [`item`] that begins with a coloured label and a colon.
+pub(super) fn labelled(label: &str, colour: Colour, text: impl Display) {
+    let mut lines = wrap::lines(&instance::in_commands(format!("{label}: {text}")), 2, Break::Word);
+    lines[0] = lines[0].replacen(label, &terminal::paint(label, colour), 1);
+    write_lines(&lines);
+}
+
+/// A sentence that is wrapped on a terminal, and stays one line in a pipe.
+pub(super) fn sentence(text: impl Display) {
+    if terminal::is_terminal() { item(text) } else { say(text) }
+}
+
+/// An error. A terminal gets wrapped lines, apart from indented ones, which are commands to copy or quotations of a file.
+pub(super) fn error(text: &str) {
+    let text = format!("standin: {text}");
+    let wrapped = |line: &str| match terminal::error_width().filter(|_| !line.starts_with(' ')) {
+        Some(columns) => wrap::within(line, columns, 2, Break::Word).join("\n"),
+        None => line.to_owned(),
+    };
+    let _ = writeln!(io::stderr(), "{}", Vec::from_iter(text.split('\n').map(wrapped)).join("\n"));
+}
+
+/// A line. Its reader may go away (`| head`), which is no error.
+pub(crate) fn say(line: impl Display) {
+    write_lines(&[instance::in_commands(line.to_string())]);
+}
+
+fn write_lines(lines: &[String]) {
+    if has_lost_output() {
+        return;
+    }
+    let Err(error) = lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")) else { return };
+    let has_no_reader = error.kind() == io::ErrorKind::BrokenPipe;
+    if !has_no_reader {
+        let _ = writeln!(io::stderr(), "standin: cannot write to standard output: {error}");
+    }
+    if ONLY_PRINTS.load(Ordering::Relaxed) {
+        exit(if has_no_reader { WELL } else { OUT }.into());
+    }
+    let _ = WRITE_ERROR.set(error);
+}
