@@ -1,4 +1,4 @@
-//! The kernel's side of addresses: put on and taken off, watched, announced.
+//! The kernel's side of addresses: adds, removes, watches, announces and fences them. [`Net`] is the handle for that.
 //!
 //! | module | job |
 //! |---|---|
@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use nix::errno::Errno;
@@ -39,7 +39,7 @@ mod raw_sockets;
 pub mod routes;
 
 pub use addresses::netlink_monitor::facts_of;
-use addresses::request_thread::{Request, RequestThread};
+use addresses::request_thread::{Operation, Request, RequestThread};
 pub(crate) use addresses::{drop_everywhere, has_tentative, local_addresses, share_network};
 use addresses::{netlink_monitor, uplinks, vrfs};
 pub(crate) use connections::tcp_kill::Which;
@@ -55,15 +55,23 @@ pub use neighbours::duplicate_address::{OtherHolder, sender as arp_sender};
 /// How long [`Net::add`] waits for an IPv6 address. Another program may have removed it at once.
 const USABLE_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// Whether a TCP listener could be opened there now.
-pub(crate) fn try_to_listen(at: SocketAddr) -> io::Result<()> {
-    let socket = Socket::new(Domain::for_address(at), Type::STREAM, None)?;
+/// Tests whether a TCP listener could be opened at this address now.
+pub(crate) fn try_to_listen(address: SocketAddr) -> io::Result<()> {
+    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
-    socket.bind(&at.into())
+    socket.bind(&address.into())
 }
 
-/// A connection to the kernel. Cheap to clone; every clone speaks to the same sockets. The last one
-/// dropped ends the watch.
+/// How long the kernel keeps an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifetime {
+    /// The kernel removes it within 2.25 s unless it is [renewed](Net::renew).
+    Expiring,
+    /// It stays until it is removed.
+    Permanent,
+}
+
+/// A connection to the kernel. Clones are cheap and share their sockets. Dropping the last one stops the background tasks.
 ///
 /// It stays in the network namespace of the thread that opened it.
 #[derive(Clone, Debug)]
@@ -73,73 +81,95 @@ pub struct Net {
 
 #[derive(Debug)]
 struct Shared {
+    /// The interfaces and addresses, as the kernel has reported them.
     kernel: Arc<AsyncMutex<Kernel>>,
+    /// Makes the changes, which can block.
     requests: RequestThread,
     connections: tcp_kill::ConnectionKiller,
     packets: raw_sockets::RawSockets,
-    watch: AbortHandle,
+    /// The task that turns the kernel's reports into facts.
+    monitor: AbortHandle,
     links_changed: Arc<Notify>,
-    ask: UnboundedSender<oneshot::Sender<()>>,
+    /// Asks the monitor to send all pending facts, and then to reply.
+    flush_monitor: UnboundedSender<oneshot::Sender<()>>,
+    /// The addresses that this host watches and defends against other hosts' claims.
     held: Arc<duplicate_address::Held>,
-    /// The addresses, each with an interface, whose probe waits until they are among `held`.
-    postponed_probes: std::sync::Mutex<BTreeSet<(IpAddr, String)>>,
+    /// The probes that wait until their addresses are among `held`.
+    postponed_probes: Mutex<BTreeSet<PostponedProbe>>,
     /// The addresses for which the network itself may answer.
-    balanced: std::sync::Mutex<BTreeSet<IpAddr>>,
-    /// For IPv4 and for IPv6.
-    listeners: [OnceLock<AbortHandle>; 2],
+    balanced: Mutex<BTreeSet<IpAddr>>,
+    /// The task that receives other hosts' claims by ARP.
+    ipv4_listener: OnceLock<AbortHandle>,
+    /// The task that receives them by neighbour discovery.
+    ipv6_listener: OnceLock<AbortHandle>,
+    /// The task that responds to those claims.
     defender: OnceLock<AbortHandle>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct PostponedProbe {
+    address: IpAddr,
+    interface: String,
 }
 
 impl Drop for Shared {
     fn drop(&mut self) {
-        self.watch.abort();
-        self.listeners.iter().chain([&self.defender]).filter_map(OnceLock::get).for_each(AbortHandle::abort);
+        self.monitor.abort();
+        for task in [&self.ipv4_listener, &self.ipv6_listener, &self.defender] {
+            if let Some(task) = task.get() {
+                task.abort();
+            }
+        }
     }
 }
 
 impl Net {
-    /// Opens it. `tell` hears every interface and address there is before this returns, then
-    /// every change, as facts; what is repeated is not told. What changes and changes back before
-    /// it is read (64 messages at a time) is not told either. IPv6 addresses count once they are
-    /// usable. If the kernel drops news, all is looked at again and the differences are told.
+    /// Opens the connection. `facts` receives every interface and address before this returns, and then every change.
+    ///
+    /// Repetitions are left out, and so is a change that is undone before it is read (64 messages at a time). IPv6
+    /// addresses count once they are usable. If the kernel drops messages, everything is listed again and the
+    /// differences are sent.
     ///
     /// # Errors
     /// If the kernel refuses a netlink socket.
     ///
     /// # Panics
     /// Outside of a tokio runtime with I/O and time.
-    pub async fn open(tell: UnboundedSender<Fact>) -> io::Result<Self> {
-        let (ask, asked) = unbounded_channel();
-        let (monitor, kernel) = netlink_monitor::NetlinkMonitor::open(tell, asked)?;
+    pub async fn open(facts: UnboundedSender<Fact>) -> io::Result<Self> {
+        let (flush_monitor, flush_requests) = unbounded_channel();
+        let (monitor, kernel) = netlink_monitor::NetlinkMonitor::open(facts, flush_requests)?;
         let links_changed = Arc::clone(&kernel.lock().await.links_changed);
-        let requests = RequestThread::start(Arc::clone(&kernel), ask.clone())?;
-        let watch = tokio::spawn(monitor.run()).abort_handle();
-        let (packets, connections) =
-            (raw_sockets::RawSockets::default(), tcp_kill::ConnectionKiller::start());
-        let (held, listeners, defender) = Default::default();
+        let requests = RequestThread::start(Arc::clone(&kernel), flush_monitor.clone())?;
+        let monitor = tokio::spawn(monitor.run()).abort_handle();
+
         let shared = Shared {
             kernel,
             requests,
-            connections,
-            packets,
-            watch,
+            connections: tcp_kill::ConnectionKiller::start(),
+            packets: raw_sockets::RawSockets::default(),
+            monitor,
             links_changed,
-            ask,
-            held,
-            postponed_probes: std::sync::Mutex::default(),
-            balanced: std::sync::Mutex::default(),
-            listeners,
-            defender,
+            flush_monitor,
+            held: Arc::default(),
+            postponed_probes: Mutex::default(),
+            balanced: Mutex::default(),
+            ipv4_listener: OnceLock::new(),
+            ipv6_listener: OnceLock::new(),
+            defender: OnceLock::new(),
         };
         Ok(Self { shared: Arc::new(shared) })
     }
 
-    /// Returns once everything has been told that happened before: a caller that has just changed an
-    /// address, or waited for a script that did, need not wonder whether the news are late.
+    /// Background tasks keep only a weak reference, or the connection would never be dropped.
+    fn upgrade(shared: &Weak<Shared>) -> Option<Self> {
+        Some(Self { shared: shared.upgrade()? })
+    }
+
+    /// Returns once every earlier change has been sent as a fact, such as that of a script that has just ended.
     pub async fn settle(&self) {
-        let (told, when) = oneshot::channel();
-        if self.shared.ask.send(told).is_ok() {
-            let _ = when.await;
+        let (reply, flushed) = oneshot::channel();
+        if self.shared.flush_monitor.send(reply).is_ok() {
+            let _ = flushed.await;
         }
     }
 
@@ -147,53 +177,55 @@ impl Net {
     /// duplicate address detection; this waits up to a second for the kernel to report it as usable.
     ///
     /// # Errors
-    /// As [`AddressError`] says.
+    /// See [`AddressError`].
     pub async fn add(&self, placed: &Placed) -> Result<(), AddressError> {
-        let added = self.shared.requests.change(true, placed.clone()).await;
-        if placed.address.is_ipv6() && matches!(added, Ok(()) | Err(AddressError::Unchanged)) {
+        let result = self.shared.requests.change(Operation::Add, placed.clone()).await;
+
+        let is_present = matches!(result, Ok(()) | Err(AddressError::Unchanged));
+        if is_present && placed.address.is_ipv6() {
             // Boxed, because thousands of IPv4 addresses would each reserve room for it.
             let _ = Box::pin(tokio::time::timeout(USABLE_WAIT_MAX, self.wait_until_usable(placed))).await;
         }
-        added
+        result
     }
 
     /// A kernel worker completes and reports a new IPv6 address, after the request has been answered. Until then the
     /// caller would take the address for absent, and add it again or skip its removal.
     async fn wait_until_usable(&self, placed: &Placed) {
-        let is_pending = |state: &KernelState| {
-            state.link(&placed.interface).is_some_and(|link| {
-                !state.at(link.index, placed.address).any(|(_, message)| netlink::is_usable(message))
-            })
-        };
         let mut pause = Duration::from_millis(1);
-        while self.look_up(is_pending).await == Ok(true) {
+        while self.look_up(|state| is_pending(state, placed)).await == Ok(true) {
             tokio::time::sleep(pause).await;
             pause += pause / 4;
         }
     }
 
-    /// If they are to `expire`, has the kernel take these addresses off within 2.25 s unless this is called again, and any
-    /// that is [put on](Self::add) from now on; to be called at least twice a second. Else they all stay. Nothing is
-    /// renewed once it is not `still` wanted.
-    pub fn renew(&self, all: BTreeSet<IpAddr>, expire: bool, still: impl Fn() -> bool + Send + 'static) {
-        self.shared.requests.send(Request::Renew(all, expire, Box::new(still)));
+    /// Sets the lifetime of these addresses, and of those that are [added](Self::add) from now on. Expiring ones need this
+    /// call at least twice a second.
+    ///
+    /// The request may wait in a queue. Nothing is renewed unless it `is_still_wanted` when its turn comes.
+    pub fn renew(
+        &self,
+        addresses: BTreeSet<IpAddr>,
+        lifetime: Lifetime,
+        is_still_wanted: impl Fn() -> bool + Send + 'static,
+    ) {
+        self.shared.requests.send(Request::Renew(addresses, lifetime, Box::new(is_still_wanted)));
     }
 
-    /// Restores the prefixes, lifetimes, flags and labels of these addresses where they differ, if that is `still` wanted then.
-    /// Also puts them behind the host's own addresses, which are all but the `cluster`'s floating ones.
+    /// Restores the prefixes, lifetimes, flags and labels of these addresses where they differ, if that `is_still_wanted`
+    /// when its turn comes. Also puts them behind the host's own addresses, which are all but the `floating` ones.
     pub(crate) fn restore_options(
         &self,
-        all: Arc<[Placed]>,
+        addresses: Arc<[Placed]>,
         floating: Arc<BTreeSet<IpAddr>>,
-        still: impl Fn() -> bool + Send + 'static,
+        is_still_wanted: impl Fn() -> bool + Send + 'static,
     ) {
-        self.shared.requests.send(Request::RestoreOptions(all, floating, Box::new(still)));
+        self.shared.requests.send(Request::RestoreOptions(addresses, floating, Box::new(is_still_wanted)));
     }
 
-    /// From now on tools call these addresses so, those that are here too. An address that is put on an interface with whose
-    /// name its label does not begin has none.
-    pub fn label(&self, all: BTreeMap<IpAddr, String>) {
-        self.shared.requests.send(Request::Label(all));
+    /// Sets the labels of present and future addresses. A label that does not begin with the interface's name is left out.
+    pub fn label(&self, labels: BTreeMap<IpAddr, String>) {
+        self.shared.requests.send(Request::Label(labels));
     }
 
     /// From now on IPv4 addresses get a metric, and these IPv6 addresses are not deprecated.
@@ -212,85 +244,96 @@ impl Net {
         self.shared.requests.send(Request::PutBehind(fence));
     }
 
-    /// Takes an address off an interface, whatever prefix it is there with; whatever else is there
-    /// stays, be it a secondary address that the kernel took away too and that had to be put back.
+    /// Removes an address from an interface, whatever its prefix length. Secondary addresses that the kernel removes with
+    /// it are added again.
     ///
     /// # Errors
-    /// As [`AddressError`] says.
+    /// See [`AddressError`].
     pub async fn drop(&self, placed: &Placed) -> Result<(), AddressError> {
-        self.shared.requests.change(false, placed.clone()).await
+        self.shared.requests.change(Operation::Remove, placed.clone()).await
     }
 
-    /// Says which public addresses are ours: all of them. Another device that claims one of them is named in the log, at
-    /// most once a minute for each address. The neighbours are asked once about an address that is new.
+    /// Replaces the set of addresses that this host holds, and probes once for other holders of each new one. A device that
+    /// claims one of them is logged, at most once a minute for each address.
     ///
     /// # Errors
-    /// If their packets cannot be received: no privilege. The addresses are not watched then.
-    pub fn hold(&self, all: &[Placed]) -> io::Result<()> {
-        let new: Vec<Placed> = self.shared.held.set(all).into_iter().cloned().collect();
-        new.iter().try_for_each(|placed| self.listen(placed.address.is_ipv6()))?;
+    /// Without the privilege to receive the neighbours' packets. The addresses are not watched then.
+    pub fn hold(&self, addresses: &[Placed]) -> io::Result<()> {
+        let new = self.watch(addresses)?;
         self.probe_all(new);
         Ok(())
     }
 
-    /// Follows other devices' claims in one family, unless that is done already.
-    fn listen(&self, ipv6: bool) -> io::Result<()> {
-        let running = &self.shared.listeners[usize::from(ipv6)];
+    /// Watches these addresses, and no others, for claims. Returns the new ones.
+    fn watch(&self, addresses: &[Placed]) -> io::Result<Vec<Placed>> {
+        let new: Vec<Placed> = self.shared.held.set(addresses).into_iter().cloned().collect();
+        for placed in &new {
+            self.listen_for_claims(placed.address)?;
+        }
+        Ok(new)
+    }
+
+    /// Starts the listener for the family of this address, and the defender, unless they are running.
+    fn listen_for_claims(&self, address: IpAddr) -> io::Result<()> {
+        let running = match address {
+            IpAddr::V4(_) => &self.shared.ipv4_listener,
+            IpAddr::V6(_) => &self.shared.ipv6_listener,
+        };
         if running.get().is_some() {
             return Ok(());
         }
-        let (listener, held) = (duplicate_address::Listener::open(ipv6)?, Arc::clone(&self.shared.held));
-        let shared = Arc::downgrade(&self.shared);
-        let contested = move |claim: duplicate_address::Claim, interfaces: Vec<String>| {
-            let net = shared.upgrade().map(|shared| Self { shared });
-            let find = move |state: &KernelState| {
-                let is_own = state.links.values().any(|link| link.mac == Some(claim.mac));
-                // An address on the loopback or a dummy interface has no link of its own.
-                let heard_on = |name: &str| {
-                    state.link(name).is_some_and(|it| {
-                        it.index as usize == claim.index || it.loopback || it.layers.is_dummy
-                    })
-                };
-                interfaces.into_iter().find(|name| !is_own && heard_on(name))
-            };
-            async move { net?.look_up(find).await.ok()? }
-        };
-        let defend = || tokio::spawn(Self::defend(Arc::downgrade(&self.shared), Arc::clone(&held)));
-        self.shared.defender.get_or_init(|| defend().abort_handle());
-        let task = tokio::spawn(async move { listener.follow(&held, contested).await });
-        let _ = running.set(task.abort_handle());
+        let listener = duplicate_address::Listener::open(address.is_ipv6())?;
+
+        self.shared.defender.get_or_init(|| {
+            let defence = Self::defend(Arc::downgrade(&self.shared), Arc::clone(&self.shared.held));
+            tokio::spawn(defence).abort_handle()
+        });
+
+        let claims =
+            Self::follow_claims(Arc::downgrade(&self.shared), Arc::clone(&self.shared.held), listener);
+        let _ = running.set(tokio::spawn(claims).abort_handle());
         Ok(())
     }
 
+    /// Passes the claims that `listener` receives on to the defence of the `held` addresses.
+    async fn follow_claims(
+        shared: Weak<Shared>,
+        held: Arc<duplicate_address::Held>,
+        listener: duplicate_address::Listener,
+    ) {
+        listener
+            .follow(&held, move |claim, interfaces| {
+                let net = Self::upgrade(&shared);
+                async move {
+                    net?.look_up(move |state| contested_interface(state, &claim, interfaces)).await.ok()?
+                }
+            })
+            .await;
+    }
+
+    /// Sends the packets that the defence of the `held` addresses asks for.
+    async fn defend(shared: Weak<Shared>, held: Arc<duplicate_address::Held>) {
+        loop {
+            let packet = held.next_packet().await;
+            let Some(net) = Self::upgrade(&shared) else { return };
+            let (Packet::Announcement(address, interface) | Packet::Probe(address, interface)) = &packet;
+
+            // An address is held from before the kernel has it until after it has gone.
+            if !net.has_address(interface, *address).await {
+                continue;
+            }
+
+            net.ask_nobody(interface, *address).await;
+            match packet {
+                Packet::Announcement(..) => _ = net.announce(interface, *address).await,
+                Packet::Probe(..) => net.probe(interface, *address).await,
+            }
+        }
+    }
+
     /// From now on other hosts' claims to these addresses are not answered.
-    pub(crate) fn set_provisional(&self, all: &BTreeSet<IpAddr>) {
-        lock(&self.shared.held.defence).set_provisional(all);
-    }
-
-    /// Those of these interfaces that clients cannot reach, with the reasons.
-    pub(crate) async fn interface_problems(
-        &self,
-        uplinks: &mut uplinks::Uplinks,
-        names: &BTreeSet<String>,
-    ) -> Result<BTreeMap<String, String>, Errno> {
-        self.look_up(|state| uplinks.problems(&state.links, names)).await
-    }
-
-    /// The interfaces in other VRFs than these, with their indices.
-    pub(crate) async fn in_other_vrfs(
-        &self,
-        vrfs: &mut vrfs::Vrfs,
-        names: &BTreeSet<String>,
-    ) -> Result<BTreeMap<String, u32>, Errno> {
-        self.look_up(|state| vrfs.others(&state.links, names)).await
-    }
-
-    /// The MAC addresses of those of these interfaces that have one.
-    pub(crate) async fn macs(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, [u8; 6]>, Errno> {
-        self.look_up(|state| {
-            names.iter().filter_map(|name| Some((name.clone(), state.link(name)?.mac?))).collect()
-        })
-        .await
+    pub(crate) fn set_provisional(&self, addresses: &BTreeSet<IpAddr>) {
+        lock(&self.shared.held.defence).set_provisional(addresses);
     }
 
     /// From now on other hosts' claims are answered only as far as this lease allows.
@@ -298,36 +341,14 @@ impl Net {
         self.shared.held.set_lease(clock, lease);
     }
 
-    /// Returns once an interface has changed since the last call. For one caller only.
-    pub(crate) async fn links_changed(&self) {
-        self.shared.links_changed.notified().await;
-    }
-
     /// Whether another host has claimed a provisional address since the last call.
     pub(crate) fn take_provisional_claim(&self) -> bool {
         lock(&self.shared.held.defence).take_provisional_claim()
     }
 
-    /// The devices that answer for addresses of ours now.
+    /// The other devices that currently answer for addresses of this host.
     pub(crate) fn other_holders(&self) -> Vec<OtherHolder> {
         self.shared.held.others()
-    }
-
-    /// Sends what the defence of the addresses asks for.
-    async fn defend(shared: Weak<Shared>, held: Arc<duplicate_address::Held>) {
-        loop {
-            let packet = held.next_packet().await;
-            let Some(net) = shared.upgrade().map(|shared| Self { shared }) else { return };
-            let (Packet::Announcement(address, interface) | Packet::Probe(address, interface)) = &packet;
-            // An address is held from before the kernel has it until after it has gone.
-            if net.has_address(interface, *address).await {
-                net.ask_nobody(interface, *address).await;
-                match packet {
-                    Packet::Announcement(..) => _ = net.announce(interface, *address).await,
-                    Packet::Probe(..) => net.probe(interface, *address).await,
-                }
-            }
-        }
     }
 
     /// Sends one bare ACK as if from `from`, which need not be an address of this host.
@@ -339,23 +360,68 @@ impl Net {
         self.shared.packets.ip(&packet, to)
     }
 
-    /// Ends every TCP connection of this host whose own end is `address`; says how many. Our
-    /// programs get an error at once, and a packet resets the clients. Only from an IPv4 address
-    /// that has been [dropped](Self::drop) no packet leaves: those clients learn of it from the
-    /// tickle of the node that has the address then.
+    /// Ends every TCP connection whose local end is `address`, and returns their number.
+    ///
+    /// Local programs get an error at once, and clients get a reset. But no packet leaves from an IPv4 address that has been
+    /// [dropped](Self::drop): those clients depend on a tickle from its next holder.
     ///
     /// # Errors
-    /// [`io::ErrorKind::Unsupported`] if the kernel cannot (before Linux 4.9, or built without),
-    /// otherwise as it says.
+    /// [`io::ErrorKind::Unsupported`] if the kernel lacks the feature (before Linux 4.9, or built without it), or else the
+    /// kernel's error.
     pub async fn kill_connections(&self, address: IpAddr) -> io::Result<usize> {
-        let killed = self.shared.connections.kill(tcp_sockets::LocalEnd::anywhere(address), Which::All).await;
-        killed.error.map_or(Ok(killed.connections.len()), |error| Err(error.into()))
+        let local_end = tcp_sockets::LocalEnd::anywhere(address);
+        let killed = self.shared.connections.kill(local_end, Which::All).await;
+        match killed.error {
+            Some(error) => Err(error.into()),
+            None => Ok(killed.connections.len()),
+        }
     }
 
-    /// The same, but returns the connections, and spares those of an equal link-local address on another interface.
+    /// As [`kill_connections`](Self::kill_connections), but returns the connections, and spares those of an equal link-local
+    /// address on another interface.
     pub(crate) async fn destroy_connections(&self, placed: &Placed, which: Which) -> tcp_kill::Killed {
-        let end = tcp_sockets::LocalEnd::of(placed, self.index_of(&placed.interface).await);
-        self.shared.connections.kill(end, which).await
+        let index = self.index_of(&placed.interface).await;
+        let local_end = tcp_sockets::LocalEnd::of(placed, index);
+        self.shared.connections.kill(local_end, which).await
+    }
+
+    /// Returns once an interface has changed since the last call. For one caller only.
+    pub(crate) async fn links_changed(&self) {
+        self.shared.links_changed.notified().await;
+    }
+
+    /// Those of these interfaces that clients cannot reach, with the reasons.
+    pub(crate) async fn interface_problems(
+        &self,
+        uplinks: &mut uplinks::Uplinks,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, String>, Errno> {
+        self.look_up(|state| uplinks.problems(&state.links, names)).await
+    }
+
+    /// The interfaces that are in other VRFs than these interfaces, with their indices.
+    pub(crate) async fn in_other_vrfs(
+        &self,
+        vrfs: &mut vrfs::Vrfs,
+        names: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, u32>, Errno> {
+        self.look_up(|state| vrfs.others(&state.links, names)).await
+    }
+
+    /// The MAC addresses of those of these interfaces that have one.
+    pub(crate) async fn macs(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, [u8; 6]>, Errno> {
+        self.look_up(|state| {
+            let mut macs = BTreeMap::new();
+            for name in names {
+                if let Some(link) = state.link(name)
+                    && let Some(mac) = link.mac
+                {
+                    macs.insert(name.clone(), mac);
+                }
+            }
+            macs
+        })
+        .await
     }
 
     /// The kernel's number for an interface; 0 if there is none.
@@ -365,31 +431,68 @@ impl Net {
 
     /// The name of the VRF that an interface is, or belongs to.
     pub(crate) async fn vrf_of(&self, interface: &str) -> Option<String> {
-        let find = |state: &KernelState| {
-            let link = state.link(interface)?;
-            let vrf = if link.layers.is_vrf { link } else { state.links.get(&link.layers.vrf?)? };
-            Some(vrf.name.clone())
-        };
-        self.look_up(find).await.ok()?
+        self.look_up(|state| vrf_name(state, interface)).await.ok()?
     }
 
     async fn link(&self, interface: &str) -> Result<netlink::Link, Errno> {
-        self.look_up(|state| state.link(interface).cloned()).await?.ok_or(Errno::ENODEV)
+        let link = self.look_up(|state| state.link(interface).cloned()).await?;
+        link.ok_or(Errno::ENODEV)
     }
 
     async fn has_address(&self, interface: &str, address: IpAddr) -> bool {
-        let is_there = |state: &KernelState| state.at(state.link(interface)?.index, address).next().map(drop);
-        self.look_up(is_there).await == Ok(Some(()))
+        self.look_up(|state| {
+            let Some(link) = state.link(interface) else { return false };
+            state.at(link.index, address).next().is_some()
+        })
+        .await
+        .unwrap_or(false)
     }
 
-    /// Answers a question from the kernel's reports. Asking the kernel itself could block this thread.
-    async fn look_up<T>(&self, question: impl FnOnce(&KernelState) -> T) -> Result<T, Errno> {
+    /// Answers a query from the kernel's reports. Asking the kernel itself could block this thread.
+    async fn look_up<T>(&self, query: impl FnOnce(&KernelState) -> T) -> Result<T, Errno> {
         let (kernel, refreshed) = Kernel::read_shared(&self.shared.kernel, Kernel::refresh).await;
         refreshed?;
+
+        // The refresh has consumed reports that would have woken the monitor.
         if kernel.state.has_news() {
-            // The monitor was to hear of what has been read here.
-            let _ = self.shared.ask.send(oneshot::channel().0);
+            let (reply, _) = oneshot::channel();
+            let _ = self.shared.flush_monitor.send(reply);
         }
-        Ok(question(&kernel.state))
+
+        Ok(query(&kernel.state))
     }
+}
+
+/// Whether the interface exists, and the kernel has not yet reported the address as usable there.
+fn is_pending(state: &KernelState, placed: &Placed) -> bool {
+    let Some(link) = state.link(&placed.interface) else { return false };
+    !state.at(link.index, placed.address).any(|(_, message)| netlink::is_usable(message))
+}
+
+/// On which of the `interfaces` that hold an address another device contests it. None if the claim is this host's own.
+fn contested_interface(
+    state: &KernelState,
+    claim: &duplicate_address::Claim,
+    interfaces: Vec<String>,
+) -> Option<String> {
+    let is_own = state.links.values().any(|link| link.mac == Some(claim.mac));
+    if is_own {
+        return None;
+    }
+
+    interfaces.into_iter().find(|name| {
+        let Some(link) = state.link(name) else { return false };
+        // An address on the loopback or a dummy interface has no link of its own, so a claim on any link counts.
+        link.index as usize == claim.index || link.loopback || link.layers.is_dummy
+    })
+}
+
+fn vrf_name(state: &KernelState, interface: &str) -> Option<String> {
+    let link = state.link(interface)?;
+    if link.layers.is_vrf {
+        return Some(link.name.clone());
+    }
+
+    let vrf = state.links.get(&link.layers.vrf?)?;
+    Some(vrf.name.clone())
 }

@@ -13,7 +13,7 @@ use nix::net::if_::if_nametoindex;
 use nix::sys::socket::{LinkAddr, MsgFlags, recvfrom, sendto};
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_core::host::{AddressError, Fact, Placed};
-use standin_node::net::Net;
+use standin_node::net::{Lifetime, Net};
 use standin_testbed::test_network::{LONG, cable, in_namespace, ip, shown, wait_until};
 use standin_testbed::verdict::LATE;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -294,7 +294,7 @@ fn an_address_that_the_kernel_ends_takes_nothing_of_the_hosts_along() {
         for own in ["fd00:1::1/64", "fd00:2::1/64", "fd00:2::10/64"] {
             ip(&format!("address add {own} dev left nodad"));
         }
-        net.renew(BTreeSet::from(["fd00:2::10".parse().unwrap()]), true, || true);
+        net.renew(BTreeSet::from(["fd00:2::10".parse().unwrap()]), Lifetime::Expiring, || true);
         for floating in ["fd00:1::10/64", "10.0.1.10/24"] {
             net.add(&placed("left", floating)).await.unwrap();
         }

@@ -17,10 +17,10 @@ use standin_core::host::{AddressError, Placed};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Mutex, oneshot};
 
-use crate::net::addresses;
 use crate::net::fence::packet_fence::FencedInterfaces;
 use crate::net::kernel_state::Kernel;
 use crate::net::netlink::Netlink;
+use crate::net::{Lifetime, addresses};
 use crate::os::realtime;
 
 /// Addresses changed at a time. During a removal the kernel's state is locked.
@@ -29,9 +29,8 @@ const TOGETHER: usize = 100;
 /// What the thread is asked for.
 pub(in crate::net) enum Request {
     Change(Change),
-    /// Has addresses expire unless they are renewed again, or with `false` stay, if the function says that this is
-    /// still wanted then.
-    Renew(BTreeSet<IpAddr>, bool, Box<dyn Fn() -> bool + Send>),
+    /// Sets the lifetime of addresses, if the function says that this is still wanted then.
+    Renew(BTreeSet<IpAddr>, Lifetime, Box<dyn Fn() -> bool + Send>),
     /// From now on attaches this fence to an interface before it adds an address there.
     PutBehind(Arc<FencedInterfaces>),
     /// Gives addresses these labels from now on.
@@ -40,6 +39,13 @@ pub(in crate::net) enum Request {
     Configure(BTreeSet<IpAddr>),
     /// Restores the options of these addresses, if the function says that this is still wanted then.
     RestoreOptions(Arc<[Placed]>, Arc<BTreeSet<IpAddr>>, Box<dyn Fn() -> bool + Send>),
+}
+
+/// What is done with an address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::net) enum Operation {
+    Add,
+    Remove,
 }
 
 /// An address to be put on or taken off.
@@ -88,9 +94,13 @@ impl RequestThread {
 
     /// Puts an address on, or takes it off. If nothing waits for the answer any more when its turn comes, it is not
     /// done.
-    pub(in crate::net) async fn change(&self, adds: bool, placed: Placed) -> Result<(), AddressError> {
+    pub(in crate::net) async fn change(
+        &self,
+        operation: Operation,
+        placed: Placed,
+    ) -> Result<(), AddressError> {
         let (answer, answered) = oneshot::channel();
-        self.send(Request::Change(Change { adds, placed, answer }));
+        self.send(Request::Change(Change { adds: operation == Operation::Add, placed, answer }));
         answered.await.unwrap_or(Err(AddressError::Other))
     }
 
@@ -108,7 +118,7 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
         match request {
             Request::Change(change) => waiting.push(change),
             Request::PutBehind(fence) => kernel.blocking_lock().fence = Some(fence),
-            Request::Renew(all, expire, still) => renewal = Some((all, expire, still)),
+            Request::Renew(all, lifetime, still) => renewal = Some((all, lifetime, still)),
             Request::RestoreOptions(all, floating, still) => {
                 addresses::restore_options(&mut kernel.blocking_lock(), &all, &floating, &still);
             }
@@ -116,9 +126,9 @@ fn take_in(kernel: &Mutex<Kernel>, requests: impl Iterator<Item = Request>, wait
             Request::Label(all) => addresses::label(&mut kernel.blocking_lock(), all),
         }
     }
-    if let Some((all, expire, still)) = renewal {
+    if let Some((all, lifetime, still)) = renewal {
         let mut kernel = kernel.blocking_lock();
-        kernel.expiring = expire;
+        kernel.expiring = lifetime == Lifetime::Expiring;
         if still()
             && let Err(error) = addresses::renew(&mut kernel, &all)
         {

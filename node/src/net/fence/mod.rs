@@ -20,7 +20,7 @@ use standin_leases::timing::Timing;
 
 use self::packet_fence::{Owner, PacketFence, Started, inspect};
 use crate::clock::Clock;
-use crate::net::Net;
+use crate::net::{Lifetime, Net};
 use crate::os::startup_error::{StartupError, system};
 
 /// What keeps addresses off the network after a lease has ended.
@@ -224,12 +224,12 @@ impl Lifetimes {
         held: impl FnOnce() -> BTreeSet<IpAddr>,
     ) {
         if end == Instant::NEVER {
-            return self.net.renew(held(), false, || true);
+            return self.net.renew(held(), Lifetime::Permanent, || true);
         }
         let (clock, now) = (self.clock, self.clock.now());
         if now < end && self.renewed.is_none_or(|renewed| now.since(renewed) >= RENEW_EVERY) {
             self.renewed = Some(now);
-            self.net.renew(assigned(), true, move || clock.now() < end);
+            self.net.renew(assigned(), Lifetime::Expiring, move || clock.now() < end);
         }
     }
 }

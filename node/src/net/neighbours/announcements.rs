@@ -8,8 +8,8 @@ use standin_cluster::AnnouncementPart;
 use standin_core::host::Placed;
 
 use super::{arp, ndp};
-use crate::net::Net;
 use crate::net::netlink::Link;
+use crate::net::{Net, PostponedProbe};
 use crate::os::mutex::lock;
 
 /// All packets of an announcement.
@@ -71,16 +71,18 @@ impl Net {
         if is_watched {
             return parts;
         }
-        lock(&self.shared.postponed_probes).insert((one.address, one.interface.clone()));
+        lock(&self.shared.postponed_probes)
+            .insert(PostponedProbe { address: one.address, interface: one.interface.clone() });
         before
     }
 
     /// As [`hold`](Self::hold), but a new address gets a probe only if its announcement has had to leave that out.
     pub(crate) fn hold_announced(&self, all: &[Placed]) -> io::Result<()> {
-        let mut new: Vec<Placed> = self.shared.held.set(all).into_iter().cloned().collect();
-        new.iter().try_for_each(|placed| self.listen(placed.address.is_ipv6()))?;
+        let mut new = self.watch(all)?;
         let mut postponed = lock(&self.shared.postponed_probes);
-        new.retain(|placed| postponed.remove(&(placed.address, placed.interface.clone())));
+        new.retain(|placed| {
+            postponed.remove(&PostponedProbe { address: placed.address, interface: placed.interface.clone() })
+        });
         self.probe_all(new);
         Ok(())
     }
