@@ -192,7 +192,7 @@ fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
         }
         Work::Kernel(options, tests) => run_tool(&mut kernel_tests(root, options, tests)?)?,
         Work::Replay => return Ok(recordings::replay(root)),
-        Work::Tidy => tidy::run(root, &tidy::Args::default()),
+        Work::Tidy => tidy::run(root),
         Work::Madsim(seeds) => madsim::run(root, &madsim::Args::seeds(seeds)),
         Work::Package => package::run(root, &package::Args::trial()),
     }))

@@ -44,8 +44,8 @@ enum Command {
     Coverage(coverage::Args),
     /// Compare what simulated clients lose in ordinary failures with the committed table.
     Outcomes(outcomes::Args),
-    /// Check what the compiler does not: layers, packages, names, lengths, snapshots.
-    Tidy(tidy::Args),
+    /// Check what the compiler does not: layers, packages, names, snapshots.
+    Tidy,
     /// Check that the stable Rust items are still there, and that the released examples compile.
     Api(api::Args),
     /// Build the programs of 0.8.0 from git, for the upgrade tests of `ci --full`.
@@ -100,7 +100,7 @@ fn main() {
         Command::Mutants(args) => mutants::run(&root, &args),
         Command::Coverage(args) => coverage::run(&root, &args),
         Command::Outcomes(args) => outcomes::run(&root, &args),
-        Command::Tidy(args) => tidy::run(&root, &args),
+        Command::Tidy => tidy::run(&root),
         Command::Api(args) => api::run(&root, &args),
         Command::Releases => releases::run(&root),
         Command::Test(_) => ci::quick(&root, passed_on),

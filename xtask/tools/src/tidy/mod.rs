@@ -2,7 +2,7 @@
 //!
 //! Every check reads text and nothing else: a [`Repo`] is paths and their contents, so a check
 //! is tried on three lines as well as on the whole tree. Each lives in a file of its own:
-//! `layers`, `circles`, `packages`, `text_rules` (lengths, leftovers, names), `links`, `scenarios`; `rust_tokens`
+//! `layers`, `circles`, `packages`, `text_rules` (leftovers, names), `links`, `scenarios`; `rust_tokens`
 //! tells code from comments and strings.
 
 use std::collections::BTreeMap;
@@ -18,14 +18,6 @@ mod packages;
 mod rust_tokens;
 mod scenarios;
 mod text_rules;
-
-/// Options of `tidy`.
-#[derive(Debug, Default, clap::Args)]
-pub struct Args {
-    /// Also list the files that are close to the length limit.
-    #[arg(long)]
-    verbose: bool,
-}
 
 /// One rule broken in one place.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -98,7 +90,7 @@ impl Repo {
 }
 
 /// Runs every check on the tree at `root` and prints what it finds.
-pub fn run(root: &Path, args: &Args) -> i32 {
+pub fn run(root: &Path) -> i32 {
     let repo = match Repo::read(root) {
         Ok(repo) => repo,
         Err(why) => {
@@ -106,11 +98,6 @@ pub fn run(root: &Path, args: &Args) -> i32 {
             return 1;
         }
     };
-    if args.verbose {
-        for note in text_rules::growing(&repo) {
-            println!("note: {note}");
-        }
-    }
     let findings = check(&repo);
     for finding in &findings {
         println!("{finding}");

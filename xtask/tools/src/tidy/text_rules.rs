@@ -1,11 +1,7 @@
-//! Text that must not be there: overlong files, leftovers, other people's disks, and a
-//! protocol's name in the world.
+//! Text that must not be there: leftovers, other people's disks, and a protocol's name in the world.
 
 use super::rust_tokens::in_word;
 use super::{Finding, Repo};
-
-const LINES_MAX: usize = 600;
-const LINES_PLANNED: usize = 450;
 
 /// Marks of unfinished work. In halves, or this file would be found.
 const LEFTOVER_WORDS: &[&str] = &[concat!("FIX", "ME"), concat!("TO", "DO"), concat!("XX", "X")];
@@ -24,30 +20,10 @@ const PROTOCOLS: &[&str] = &["ctdb", "redis", "gossip", "keepalive", "pnn"];
 const KERNEL: &str = "SO_KEEPALIVE";
 
 pub(super) fn check(repo: &Repo, found: &mut Vec<Finding>) {
-    lengths(repo, found);
     leftovers(repo, found);
     ignored_tests(repo, found);
     abroad(repo, found);
     protocols(repo, found);
-}
-
-/// Files over the planned length and not yet over the limit.
-pub(super) fn growing(repo: &Repo) -> Vec<String> {
-    repo.below("", ".rs")
-        .map(|(file, text)| (file, text.lines().count()))
-        .filter(|(_, lines)| (LINES_PLANNED + 1..=LINES_MAX).contains(lines))
-        .map(|(file, lines)| format!("{file}: {lines} lines, {LINES_PLANNED} are planned"))
-        .collect()
-}
-
-fn lengths(repo: &Repo, found: &mut Vec<Finding>) {
-    for (file, text) in repo.below("", ".rs") {
-        let lines = text.lines().count();
-        if lines > LINES_MAX {
-            let what = format!("{lines} lines; {LINES_MAX} are the limit: which part stands alone?");
-            found.push(Finding { file: file.into(), line: 0, check: "length", what });
-        }
-    }
 }
 
 fn leftovers(repo: &Repo, found: &mut Vec<Finding>) {
@@ -146,16 +122,6 @@ mod tests {
             let text = format!("{IGNORE}{reason}]\nfn {name}() {{}}");
             assert_eq!(said(check, &[("a.rs", &text)]).len(), findings, "{text}");
         }
-    }
-
-    #[test]
-    fn a_file_has_a_length() {
-        let text = |lines| "\n".repeat(lines);
-        assert_eq!(said(check, &[("a.rs", &text(600)), ("a.txt", &text(601))]), [""; 0]);
-        let long = "a.rs: length: 601 lines; 600 are the limit: which part stands alone?";
-        assert_eq!(said(check, &[("a.rs", &text(601))]), [long]);
-        assert_eq!(growing(&Repo::of(&[("a.rs", &text(450)), ("b.rs", &text(601))])), [""; 0]);
-        assert_eq!(growing(&Repo::of(&[("a.rs", &text(451))])), ["a.rs: 451 lines, 450 are planned"]);
     }
 
     #[test]
