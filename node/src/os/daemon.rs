@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use nix::fcntl::Flock;
 use tokio::runtime::LocalOptions;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -25,7 +24,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct PidFile {
     path: PathBuf,
-    held: Flock<File>,
+    held: File,
 }
 
 impl PidFile {
@@ -52,11 +51,10 @@ impl PidFile {
     }
 
     /// A new file is not readable by others until it is locked.
-    fn lock(path: &Path) -> io::Result<Flock<File>> {
+    fn lock(path: &Path) -> io::Result<File> {
         let how = OpenOptions::new().create(true).truncate(false).write(true).mode(0o600).clone();
         let held = lockfile::take(path, &how).map_err(|refused| match refused {
-            LockError::Open(error) => error,
-            LockError::Lock(errno) => errno.into(),
+            LockError::Open(error) | LockError::Lock(error) => error,
             LockError::Held => io::ErrorKind::AddrInUse.into(),
         })?;
         // As ctdbd locks it, so that neither starts beside the other.

@@ -1,6 +1,6 @@
 //! A file that one process at a time holds, by `flock` of the whole of it, or by a lock of its bytes.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
-use nix::fcntl::{FcntlArg, Flock, FlockArg, fcntl};
+use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 
 /// While its holder is dying a lock is not free yet.
@@ -21,7 +21,7 @@ pub(crate) enum LockError {
     /// The file cannot be opened.
     Open(io::Error),
     /// The file cannot be locked.
-    Lock(Errno),
+    Lock(io::Error),
     /// Another process has it.
     Held,
 }
@@ -31,26 +31,19 @@ pub(crate) enum LockError {
 ///
 /// # Errors
 /// As [`LockError`] says.
-pub(crate) fn take(path: &Path, how: &OpenOptions) -> Result<Flock<File>, LockError> {
+pub(crate) fn take(path: &Path, how: &OpenOptions) -> Result<File, LockError> {
     let begin = Instant::now();
     loop {
-        match lock(how.open(path).map_err(LockError::Open)?) {
+        let file = how.open(path).map_err(LockError::Open)?;
+        match file.try_lock() {
             // Its last holder may have removed or replaced it between our two steps.
-            Ok(held) if is(&held, path) => return Ok(held),
-            Ok(_) => {}
-            Err(Errno::EWOULDBLOCK) if begin.elapsed() < DYING => sleep(AGAIN),
-            Err(Errno::EWOULDBLOCK) => return Err(LockError::Held),
-            Err(errno) => return Err(LockError::Lock(errno)),
+            Ok(()) if is(&file, path) => return Ok(file),
+            Ok(()) => {}
+            Err(TryLockError::WouldBlock) if begin.elapsed() < DYING => sleep(AGAIN),
+            Err(TryLockError::WouldBlock) => return Err(LockError::Held),
+            Err(TryLockError::Error(error)) => return Err(LockError::Lock(error)),
         }
     }
-}
-
-/// Locks an open file.
-///
-/// # Errors
-/// As the system says; [`Errno::EWOULDBLOCK`] if another process has it.
-pub(crate) fn lock(file: File) -> Result<Flock<File>, Errno> {
-    Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|(_, errno)| errno)
 }
 
 /// Locks the first `length` bytes of a file for writing, or with 0 all of them, as ctdbd and its helper do; false if

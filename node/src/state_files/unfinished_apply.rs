@@ -1,11 +1,9 @@
 //! The mark that `standin apply` leaves on its host until it has finished.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
-use nix::errno::Errno;
-
-use crate::os::{instance, lockfile};
+use crate::os::instance;
 
 pub(crate) fn path() -> PathBuf {
     instance::state_directory().join("apply.json")
@@ -18,5 +16,5 @@ pub(crate) fn is_abandoned() -> bool {
     }
     // A run locks this directory. One that starts in this moment waits for its turn.
     let directory = File::open(Path::new(instance::CONFIG).with_file_name(""));
-    !directory.is_ok_and(|directory| matches!(lockfile::lock(directory), Err(Errno::EWOULDBLOCK)))
+    !directory.is_ok_and(|directory| matches!(directory.try_lock(), Err(TryLockError::WouldBlock)))
 }

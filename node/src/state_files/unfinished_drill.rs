@@ -6,7 +6,6 @@ use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use nix::fcntl::Flock;
 use serde::{Deserialize, Serialize};
 use standin_cluster::{Status, Warning};
 
@@ -28,14 +27,13 @@ fn path() -> PathBuf {
 }
 
 /// The file, which a running drill keeps locked. It stays if this is only dropped.
-pub(crate) struct Mark(Flock<File>);
+pub(crate) struct Mark(File);
 
 impl Mark {
     pub(crate) fn create(drill: &UnfinishedDrill) -> Result<Self, String> {
         let locked =
             lockfile::take(&path(), File::options().write(true).create(true)).map_err(|error| match error {
-                LockError::Open(error) => error.to_string(),
-                LockError::Lock(error) => error.desc().into(),
+                LockError::Open(error) | LockError::Lock(error) => error.to_string(),
                 LockError::Held => "another drill has it".into(),
             });
         let written = locked.and_then(|mut file| {
@@ -56,12 +54,15 @@ impl Mark {
 impl UnfinishedDrill {
     /// The drill that has been killed on this host, if any. If that `is_undone`, this removes its mark. Blocks.
     pub(crate) fn abandoned(is_undone: bool) -> Option<Self> {
-        let mark = Mark(lockfile::lock(File::open(path()).ok()?).ok()?);
+        let file = File::open(path()).ok()?;
+        file.try_lock().ok()?;
+
+        let mark = Mark(file);
         if is_undone {
             mark.remove();
             return None;
         }
-        Some(serde_json::from_reader(std::io::BufReader::new(&*mark.0)).unwrap_or_default())
+        Some(serde_json::from_reader(std::io::BufReader::new(&mark.0)).unwrap_or_default())
     }
 
     /// None once none of its pins is left.

@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use nix::fcntl::Flock;
-
 use super::extras::{Access, Extras, own_directory, path_of};
 use super::files::{Files, MAIN};
 use super::previous::{self, Previous};
@@ -15,7 +13,7 @@ use super::protocol::{SILENCE_MAX, Secret, label};
 use super::script_store::ScriptStore;
 use super::staging::{Staging, at, create_directory, narrow};
 use crate::config::sources::{self, IN_FORCE};
-use crate::os::{instance, lockfile};
+use crate::os::instance;
 use crate::runtime::cluster_key::{Label, key_file};
 use crate::runtime::jobs::files::read_now;
 
@@ -23,7 +21,7 @@ use crate::runtime::jobs::files::read_now;
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Disk {
-    _lock: Flock<File>,
+    _lock: File,
     config_file: PathBuf,
     key_file: PathBuf,
     /// As they were read or written last.
@@ -38,13 +36,14 @@ pub(super) struct Disk {
 }
 
 /// Keeps other runs of `apply` and `init` away from this host.
-pub(super) fn lock() -> Result<Flock<File>, String> {
+pub(super) fn lock() -> Result<File, String> {
     let directory = own_directory();
     create_directory(directory, 0o755)?;
     let start = Instant::now();
     loop {
-        match lockfile::lock(File::open(directory).map_err(at(directory))?) {
-            Ok(lock) => return Ok(lock),
+        let lock = File::open(directory).map_err(at(directory))?;
+        match lock.try_lock() {
+            Ok(()) => return Ok(lock),
             Err(_) if start.elapsed() < LOCK_TIMEOUT => sleep(Duration::from_millis(100)),
             Err(_) => {
                 return Err(format!(
@@ -60,7 +59,7 @@ pub(super) fn lock() -> Result<Flock<File>, String> {
 impl Disk {
     /// `active_key` is the key file of the running daemon.
     pub(super) fn open(
-        lock: Flock<File>,
+        lock: File,
         config_file: PathBuf,
         active: Option<Files>,
         active_key: Option<&Path>,

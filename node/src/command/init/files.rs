@@ -6,7 +6,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use crate::config::sources;
-use crate::os::{instance, lockfile};
+use crate::os::instance;
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::jobs::files::read_now;
 
@@ -24,8 +24,9 @@ pub(super) fn install(text: &str, secrets: Option<&[[u8; 32]]>, has_daemon: bool
         fs::create_dir(directory).map_err(at(directory))?;
         fs::set_permissions(directory, Permissions::from_mode(0o755)).map_err(at(directory))?;
     }
-    let locked = lockfile::lock(File::open(directory).map_err(at(directory))?).map_err(|error| {
-        format!("cannot lock {}: {} (is another `standin init` running?)", directory.display(), error.desc())
+    let locked = File::open(directory).map_err(at(directory))?;
+    locked.try_lock().map_err(|error| {
+        format!("cannot lock {}: {error} (is another `standin init` running?)", directory.display())
     })?;
     let written = Written { config: needs_config(config, text)?, key: needs_key(key, secrets)? };
     if has_daemon && (written.config || written.key) {

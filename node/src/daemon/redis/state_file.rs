@@ -10,7 +10,6 @@ use std::os::fd::AsFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::Flock;
 use standin_core::host::FileError;
 use tokio::sync::Mutex;
 
@@ -23,7 +22,7 @@ use crate::runtime::jobs::files;
 #[derive(Debug)]
 pub struct StateFile {
     path: PathBuf,
-    held: Mutex<Flock<File>>,
+    held: Mutex<File>,
     /// The file was there before.
     was_there: bool,
 }
@@ -52,8 +51,8 @@ impl StateFile {
             LockError::Open(error) => {
                 StartupError::cannot_create(&error, format!("cannot open the state file {shown}: {error}"))
             }
-            LockError::Lock(errno) => {
-                StartupError::config(format!("cannot lock the state file {shown}: {errno}"))
+            LockError::Lock(error) => {
+                StartupError::config(format!("cannot lock the state file {shown}: {error}"))
             }
             LockError::Held => {
                 let who =
@@ -93,7 +92,9 @@ impl StateFile {
     pub async fn write(&self, content: &[u8]) -> Result<(), FileError> {
         let mut held = self.held.lock().await;
         let lock = |file: &tokio::fs::File| {
-            lockfile::lock(file.as_fd().try_clone_to_owned()?.into()).map_err(io::Error::from)
+            let file = File::from(file.as_fd().try_clone_to_owned()?);
+            file.try_lock()?;
+            io::Result::Ok(file)
         };
         let mut old = None;
         let keep = |new| old = Some(std::mem::replace(&mut *held, new));

@@ -14,7 +14,6 @@ use std::path::PathBuf;
 use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-use nix::fcntl::Flock;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{UnixCredentials, getsockopt, sockopt};
 use nix::unistd::geteuid;
@@ -32,7 +31,7 @@ const DYING: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct Owner {
     /// None if `/run` is not writable.
-    lock: Option<(PathBuf, Flock<File>)>,
+    lock: Option<(PathBuf, File)>,
     /// None if a program that is no daemon has the name. The thread empties the socket's backlog.
     name: Option<(Socket, JoinHandle<()>)>,
 }
