@@ -1,6 +1,6 @@
 //! `standin import`: a configuration file from those of keepalived or CTDB.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, ErrorKind, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
+use crate::os::atomic_file::{self, Durability};
 use crate::runtime::jobs::files::read_now;
 
 /// Writes the files, and to standard error what remains to do.
@@ -104,15 +105,11 @@ fn write(path: &Path, text: &str, overwrite: bool, is_public: bool) -> Outcome<(
         Failure::refused(format_args!("{}: {error}{there}", path.display()))
     };
     let mode = if is_public && (!path.exists() || is_readable_by_all(path)) { 0o644 } else { 0o600 };
-    let create = |path: &Path| {
-        File::options().write(true).create_new(true).mode(mode).open(path)?.write_all(text.as_bytes())
+    let written = if overwrite {
+        atomic_file::replace(path, text.as_bytes(), mode, Durability::Volatile)
+    } else {
+        let new = File::options().write(true).create_new(true).mode(mode).open(path);
+        new.and_then(|mut file| file.write_all(text.as_bytes()))
     };
-    if !overwrite {
-        return create(path).map_err(refused);
-    }
-    let aside = path.with_added_extension("new");
-    // One that an earlier run has left may be more readable.
-    let _ = fs::remove_file(&aside);
-    let written = create(&aside).and_then(|()| fs::rename(&aside, path));
-    written.inspect_err(|_| drop(fs::remove_file(&aside))).map_err(refused)
+    written.map_err(refused)
 }

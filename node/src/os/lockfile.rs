@@ -67,7 +67,7 @@ pub(crate) fn has_writer(path: &Path) -> bool {
 }
 
 /// Whether an open file is the one that has this name.
-pub(super) fn is(held: &File, path: &Path) -> bool {
+pub(crate) fn is(held: &File, path: &Path) -> bool {
     match (held.metadata(), fs::metadata(path)) {
         (Ok(ours), Ok(there)) => (ours.dev(), ours.ino()) == (there.dev(), there.ino()),
         _ => false,

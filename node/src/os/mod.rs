@@ -1,5 +1,6 @@
 //! The daemon as a process of the operating system: systemd, logging, scheduling, pid and lock files, child processes.
 
+pub(crate) mod atomic_file;
 pub(crate) mod blocking;
 pub(crate) mod daemon;
 pub(crate) mod descendants;

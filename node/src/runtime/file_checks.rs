@@ -28,7 +28,7 @@ pub(crate) fn repeat(directory: &Path, check: impl FnMut() -> bool + Send + 'sta
         .map_err(|_| io::Error::other("a check of a file has panicked"))
 }
 
-/// Keeps one thread in this runtime's blocking pool: `tokio::fs` panics if there is none and the system refuses a new one.
+/// Keeps one thread in this runtime's blocking pool: `spawn_blocking` panics if there is none and the system refuses a new one.
 pub(crate) fn keep_blocking_thread() -> io::Result<()> {
     let runtime = tokio::runtime::Handle::current();
     thread::Builder::new().name("pool-keeper".into()).spawn(move || {

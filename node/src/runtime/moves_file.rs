@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use standin_cluster::{MoveRecord, MoveStage};
 
 use super::private_files::{self, private_path, public_reason};
+use crate::os::atomic_file::{self, Durability};
 use crate::os::blocking;
 use crate::os::mutex::lock;
 
@@ -248,13 +249,13 @@ fn append(file: &Path, moves: &[Record]) -> io::Result<()> {
     let details = match private.is_empty() {
         true => Ok(()),
         false => append_lines(&private_path(file), 0o600, &private)
-            .and_then(|_| private_files::share(&private_path(file))),
+            .and_then(|()| private_files::share(&private_path(file))),
     };
     append_lines(file, 0o666, &public).and(details)
 }
 
 /// Adds lines in one piece. `mode` is for a new file.
-fn append_lines(file: &Path, mode: u32, lines: &str) -> io::Result<fs::File> {
+fn append_lines(file: &Path, mode: u32, lines: &str) -> io::Result<()> {
     let mut text = Vec::new();
     let mut file = OpenOptions::new().read(true).append(true).create(true).mode(mode).open(file)?;
     if file.seek(SeekFrom::End(-1)).is_ok() {
@@ -266,7 +267,7 @@ fn append_lines(file: &Path, mode: u32, lines: &str) -> io::Result<fs::File> {
         }
     }
     text.extend_from_slice(lines.as_bytes());
-    file.write_all(&text).map(|()| file)
+    file.write_all(&text)
 }
 
 /// Leaves the last moves only.
@@ -294,11 +295,9 @@ fn withhold_old_output(file: &Path) -> io::Result<()> {
 
 /// Replaces each of the two files atomically.
 fn replace(file: &Path, moves: &[Record]) -> io::Result<()> {
-    let ((public, private), new) = (encode(moves)?, file.with_extension("new"));
+    let (public, private) = encode(moves)?;
     private_files::replace(&private_path(file), private.as_bytes())?;
-    let _ = fs::remove_file(&new);
-    append_lines(&new, 0o666, &public)?.sync_data()?;
-    fs::rename(&new, file)
+    atomic_file::replace(file, public.as_bytes(), 0o666, Durability::Durable)
 }
 
 #[cfg(test)]

@@ -3,15 +3,16 @@
 //! A file that everybody may read, such as `checks.json`, has [`WITHHELD`] in place of such text. Its private counterpart,
 //! `checks-private.json`, has the text. Everything here that touches a file blocks.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _, chown};
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use serde::Serialize;
 
 use super::jobs::files::write_json;
+use crate::os::atomic_file::{self, Durability};
 use crate::os::mutex::lock;
 
 /// Stands for private text.
@@ -47,11 +48,9 @@ pub(crate) fn share(path: &Path) -> io::Result<()> {
 
 /// Replaces a private file atomically.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
-    let new = path.with_extension("json.new");
-    let _ = fs::remove_file(&new);
-    File::options().write(true).create_new(true).mode(0o600).open(&new)?.write_all(content)?;
-    share(&new)?;
-    fs::rename(&new, path)?;
+    let new = atomic_file::prepare(path, content, 0o600)?;
+    share(new.path())?;
+    atomic_file::commit(new, path, Durability::Volatile)?;
     share(path)
 }
 

@@ -119,7 +119,7 @@ fn a_drain_outlasts_a_restart_with_its_beginning_and_its_end() {
 #[test]
 fn a_drain_that_cannot_be_stored_moves_the_address_and_says_so() {
     let Some(bed) = cluster("toml-unstored") else { return };
-    fs::create_dir(bed.folder(0).join("moves/drained.standind-new")).unwrap();
+    fs::create_dir(bed.folder(0).join("moves/.standin-new.drained")).unwrap();
     for options in ["", "--for 1h"] {
         let said = standin(&bed, 1, &format!("drain 0 {options}"));
         assert!(said.contains("is served by node 1"), "{said}");

@@ -197,6 +197,7 @@ fn what_the_tool_sets_is_kept_in_the_file_and_over_a_restart() {
     refused("No such file or directory");
     fs::write(&file, told).expect("it is ours");
     // The new one cannot be made beside it.
-    fs::create_dir(file.with_extension("toml.standind-new")).expect("a folder");
+    let name = file.file_name().expect("it has a name").display();
+    fs::create_dir(file.with_file_name(format!(".standin-new.{name}"))).expect("a folder");
     refused("input/output error");
 }

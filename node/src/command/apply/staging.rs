@@ -1,22 +1,23 @@
 //! Replaces several files together. All are written beside their places before the first is renamed, so a full disk
 //! changes none.
 
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{
-    DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown,
-};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{Group, User};
+use tempfile::TempPath;
 
 use super::extras::Access;
+use crate::os::atomic_file;
 
 /// Dropping it removes what has not been committed.
 #[derive(Default)]
 pub(super) struct Staging {
     /// Each temporary file, and the one that it is to replace.
-    files: Vec<(PathBuf, PathBuf)>,
+    files: Vec<(TempPath, PathBuf)>,
     removals: Vec<PathBuf>,
     created_directories: Vec<PathBuf>,
 }
@@ -91,20 +92,15 @@ impl Staging {
         if let Some(directory) = target.parent() {
             self.directory(directory, &public_directory())?;
         }
-        // The name is that of the last attempt, if a crash has left one. Its ending may tell an interpreter the language.
-        let mut name = std::ffi::OsString::from(".standin-apply.");
-        name.push(target.file_name().unwrap_or_default());
-        let temporary = target.with_file_name(name);
-        let _ = fs::remove_file(&temporary);
-        self.files.retain(|(other, _)| *other != temporary);
-        self.files.push((temporary.clone(), target));
-        let write = || {
-            let mut file = File::options().write(true).create_new(true).mode(0o600).open(&temporary)?;
-            file.write_all(bytes)?;
-            set_access(&file, wanted, existing)?;
-            file.sync_all()
-        };
-        write().map_err(at(path))?;
+        self.files.retain(|(_, other)| *other != target);
+
+        let new = atomic_file::prepare(&target, bytes, 0o600).map_err(at(path))?;
+        set_access(new.as_file(), wanted, existing).map_err(at(path))?;
+        new.as_file().sync_all().map_err(at(path))?;
+
+        let temporary = new.path().to_owned();
+        // This closes it: a script that is open for writing cannot be run.
+        self.files.push((new.into_temp_path(), target));
         Ok(temporary)
     }
 
@@ -114,24 +110,21 @@ impl Staging {
 
     /// Renames the files in the order in which they were written, and makes that durable.
     pub(super) fn commit(mut self) -> Result<(), String> {
-        for (temporary, target) in &self.files {
-            fs::rename(temporary, target).map_err(at(target))?;
+        let targets = self.files.iter().map(|(_, target)| target);
+        let changed = targets.chain(&self.removals).chain(&self.created_directories);
+        let directories: BTreeSet<_> = changed.filter_map(|path| path.parent()).map(Path::to_owned).collect();
+
+        for (temporary, target) in self.files.drain(..) {
+            temporary.persist(&target).map_err(|failed| at(&target)(failed.error))?;
         }
         for path in &self.removals {
             fs::remove_file(path).map_err(at(path))?;
         }
-        let changed = self
-            .files
-            .iter()
-            .map(|(_, target)| target)
-            .chain(&self.removals)
-            .chain(&self.created_directories);
-        let directories: std::collections::BTreeSet<_> = changed.filter_map(|path| path.parent()).collect();
+
         for directory in directories {
             // Not every file system can synchronise a directory.
             let _ = File::open(directory).and_then(|directory| directory.sync_all());
         }
-        self.files.clear();
         self.created_directories.clear();
         Ok(())
     }
@@ -143,9 +136,8 @@ fn public_directory() -> Access {
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        for (temporary, _) in &self.files {
-            let _ = fs::remove_file(temporary);
-        }
+        // Removes the temporary files, which may be in those directories.
+        self.files.clear();
         for directory in self.created_directories.iter().rev() {
             let _ = fs::remove_dir(directory);
         }

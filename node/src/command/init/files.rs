@@ -1,11 +1,12 @@
 //! Installs the configuration and the key: both or neither, and never over one that may be in use.
 
 use std::fs::{self, File, Permissions};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use crate::config::sources;
+use crate::os::atomic_file::{self, Durability};
 use crate::os::instance;
 use crate::runtime::cluster_key::key_file::{self, Existing};
 use crate::runtime::jobs::files::read_now;
@@ -47,8 +48,6 @@ pub(super) fn install(text: &str, secrets: Option<&[[u8; 32]]>, has_daemon: bool
         }
         return Err(at(config)(error));
     }
-    // Not every file system can synchronise a directory.
-    let _ = locked.sync_all();
     Ok(written)
 }
 
@@ -100,14 +99,9 @@ fn require_regular(path: &Path) -> io::Result<()> {
 
 /// Replaces a file atomically. Only its owner may read it, because checks often have passwords.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let new = path.with_file_name(".standin.toml.init");
-    let _ = fs::remove_file(&new);
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
-    file.write_all(text.as_bytes())
-        .and_then(|()| file.sync_all())
-        .and_then(|()| keep_original(path))
-        .and_then(|()| fs::rename(&new, path))
-        .inspect_err(|_| drop(fs::remove_file(&new)))
+    let new = atomic_file::prepare(path, text.as_bytes(), 0o600)?;
+    keep_original(path)?;
+    atomic_file::commit(new, path, Durability::Durable)
 }
 
 /// The comments in a template may be the user's own.

@@ -5,10 +5,10 @@
 //! it is read anew, and one that a daemon could not start from is not touched, nor is a value
 //! written that none would read.
 
-use std::fs::{self, File, Metadata, Permissions};
-use std::io::{self, Write as _};
+use std::fs::{self, Metadata, Permissions};
+use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +20,7 @@ use toml::de::DeTable;
 use super::options::{self, Spec};
 use super::settings;
 use crate::config::toml_options::DefaultValue;
+use crate::os::atomic_file::{self, Durability};
 use crate::os::blocking::on_file;
 use crate::runtime::jobs::files;
 
@@ -90,22 +91,17 @@ impl ConfigRewriter {
 
 /// Replaces the file durably, and keeps its owner, its group, and its mode within [`MODE_MAX`]. Blocks.
 fn replace(file: &Path, text: &str, before: &Metadata) -> io::Result<()> {
-    let aside = file.with_added_extension("standind-new");
-    let write = || {
-        // It may hold a password, so no one else may open it before it has its final mode.
-        let mut new = File::options().write(true).create(true).truncate(true).mode(0o600).open(&aside)?;
-        // Without the right to change the owner, the file stays the daemon's.
-        let _ = fchown(&new, None, Some(before.gid()));
-        let _ = fchown(&new, Some(before.uid()), None);
-        // Another group must not inherit the access of the old one.
-        let widest = if new.metadata()?.gid() == before.gid() { MODE_MAX } else { 0o600 };
-        new.set_permissions(Permissions::from_mode(before.mode() & widest))?;
-        new.write_all(text.as_bytes())?;
-        new.sync_all()?;
-        fs::rename(&aside, file)?;
-        File::open(file.parent().unwrap_or(file))?.sync_all()
-    };
-    write().inspect_err(|_| drop(fs::remove_file(&aside)))
+    // It may hold a password, so no one else may open it before it has its final mode.
+    let new = atomic_file::prepare(file, text.as_bytes(), 0o600)?;
+
+    // Without the right to change the owner, the file stays the daemon's.
+    let _ = fchown(&new, None, Some(before.gid()));
+    let _ = fchown(&new, Some(before.uid()), None);
+    // Another group must not inherit the access of the old one.
+    let widest = if new.as_file().metadata()?.gid() == before.gid() { MODE_MAX } else { 0o600 };
+    new.as_file().set_permissions(Permissions::from_mode(before.mode() & widest))?;
+
+    atomic_file::commit(new, file, Durability::Durable)
 }
 
 /// The text with these options in it.
@@ -298,7 +294,7 @@ mod tests {
         assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o640);
         assert!(fs::symlink_metadata(&link).unwrap().is_symlink());
         // The place of the new one is taken.
-        fs::create_dir(folder.path().join("w.toml.standind-new")).unwrap();
+        fs::create_dir(folder.path().join(".standin-new.w.toml")).unwrap();
         assert!(keep(&file, &[("cluster-node-timeout", "6000")]).is_err());
         assert_eq!(fs::read_to_string(&file).unwrap(), "port = 7000\nnode-timeout = \"5s\"\n");
         fs::remove_file(&file).unwrap();
@@ -320,19 +316,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn config_rewrite_answers_although_a_write_hangs() {
+    async fn config_rewrite_answers_although_the_file_hangs() {
         let directory = tempfile::tempdir().unwrap();
-        let (file, pipe) = (directory.path().join("w.toml"), directory.path().join("w.toml.standind-new"));
-        fs::write(&file, "").unwrap();
-        // Opening it blocks until it has a reader.
-        nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let file = directory.path().join("w.toml");
+        // Reading it blocks while it has a writer.
+        nix::unistd::mkfifo(&file, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let writer = fs::File::options().read(true).write(true).open(&file).unwrap();
         let mut rewriter = ConfigRewriter::new(file.clone(), told(&[]));
         rewriter.timeout = Duration::from_millis(200);
         let changed = told(&[("cluster-node-timeout", "5000")]);
-        while rewriter.said.try_lock().is_ok() {
-            assert!(rewriter.keep(&changed).await.unwrap_err().starts_with("no answer from the file system"));
-        }
-        fs::read(&pipe).unwrap();
+        assert!(rewriter.keep(&changed).await.unwrap_err().starts_with("no answer from the file system"));
+
+        fs::remove_file(&file).unwrap();
+        fs::write(&file, "").unwrap();
+        drop(writer);
         rewriter.timeout = Duration::from_secs(60);
         assert_eq!(rewriter.keep(&changed).await, Ok(()));
         assert_eq!(fs::read_to_string(&file).unwrap(), "node-timeout = \"5s\"\n");

@@ -5,15 +5,14 @@
 //! has the name, and the old one let go after.
 
 use std::fs::{self, File, OpenOptions};
-use std::io;
-use std::os::fd::AsFd as _;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use standin_core::host::FileError;
 use tokio::sync::Mutex;
 
-use crate::os::blocking::on_file;
+use crate::os::atomic_file::{self, Durability};
 use crate::os::lockfile::{self, LockError};
 use crate::os::startup_error::StartupError;
 use crate::runtime::jobs::files;
@@ -22,7 +21,7 @@ use crate::runtime::jobs::files;
 #[derive(Debug)]
 pub struct StateFile {
     path: PathBuf,
-    held: Mutex<File>,
+    held: Arc<Mutex<File>>,
     /// The file was there before.
     was_there: bool,
 }
@@ -63,7 +62,7 @@ impl StateFile {
                 ))
             }
         })?;
-        Ok(Self { path: path.into(), held: Mutex::new(held), was_there })
+        Ok(Self { path: path.into(), held: Arc::new(Mutex::new(held)), was_there })
     }
 
     /// What it holds; an empty one was never written, as with Redis.
@@ -90,18 +89,21 @@ impl StateFile {
     /// # Errors
     /// As [`files::write`] says.
     pub async fn write(&self, content: &[u8]) -> Result<(), FileError> {
-        let mut held = self.held.lock().await;
-        let lock = |file: &tokio::fs::File| {
-            let file = File::from(file.as_fd().try_clone_to_owned()?);
-            file.try_lock()?;
-            io::Result::Ok(file)
+        let mut held = Arc::clone(&self.held).lock_owned().await;
+        let content = content.to_vec();
+        let write = move |path: &Path| {
+            let new = atomic_file::prepare(path, &content, 0o666)?;
+            let locked = new.as_file().try_clone()?;
+            locked.try_lock()?;
+
+            let written = atomic_file::commit(new, path, Durability::Durable);
+            if written.is_ok() || lockfile::is(&locked, path) {
+                // Closing the old file frees its blocks, which waits for the disk.
+                *held = locked;
+            }
+            written
         };
-        let mut old = None;
-        let keep = |new| old = Some(std::mem::replace(&mut *held, new));
-        let written = files::replace(&self.path, content, lock, keep).await;
-        // Closing the old file frees its blocks, which waits for the disk.
-        let _ = on_file(&self.path, move |_| drop(old)).await;
-        written
+        files::write_with(&self.path, write).await
     }
 }
 

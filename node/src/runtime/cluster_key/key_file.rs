@@ -1,8 +1,8 @@
 //! The file that holds the cluster's key: one key a line, the one that is used first.
 
-use std::fs::{File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::rc::Rc;
 
@@ -10,6 +10,7 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use standin_core::text::decode;
 
 use super::{KEYS_MAX, Key};
+use crate::os::atomic_file::{self, Durability};
 use crate::runtime::jobs::files::read_now;
 
 /// Where it is, unless a file says otherwise.
@@ -162,15 +163,7 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)?;
     }
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let _ = std::fs::remove_file(&name);
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&name)?;
-    let written = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
-    written.and_then(|()| std::fs::rename(&name, path)).inspect_err(|_| drop(std::fs::remove_file(&name)))?;
-    // Not every file system can synchronise a directory.
-    let _ = File::open(path.with_file_name(".")).and_then(|directory| directory.sync_all());
-    Ok(())
+    atomic_file::replace(path, text.as_bytes(), 0o600, Durability::Durable)
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Files: read whole, and written so that a power loss leaves the old or the new one.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::Permissions;
 use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt as _;
@@ -18,10 +17,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use standin_core::host::FileError;
 use standin_core::text::{Problems, decode};
-use tokio::fs;
-use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Mutex;
 
+use crate::os::atomic_file::{self, Durability};
 use crate::os::blocking::on_file;
 use crate::os::mutex::lock;
 
@@ -85,11 +83,8 @@ pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<T> {
 
 /// Replaces a file that only other programs read: a full disk costs them the news, and the daemon nothing. Blocks.
 pub(crate) fn write_json(path: &Path, value: &impl Serialize) {
-    let new = path.with_extension("json.new");
     let text = serde_json::to_vec(value).map_err(io::Error::other);
-    if let Err(error) =
-        text.and_then(|text| std::fs::write(&new, text)).and_then(|()| std::fs::rename(&new, path))
-    {
+    if let Err(error) = text.and_then(|text| atomic_file::replace(path, &text, 0o666, Durability::Volatile)) {
         tracing::debug!(path = %path.display(), "cannot be written: {error}");
     }
 }
@@ -223,17 +218,17 @@ fn start_of(pipe: Option<impl Read>, bytes_max: u64) -> Vec<u8> {
 /// As [`FileError`] says; the old content is there then, or the new one where a power loss may
 /// undo that.
 pub async fn write(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    replace(path, content, |_| Ok(()), drop).await
+    write_with_mode(path, content, 0o666).await
 }
 
 /// As [`write()`], for a file that only its owner may read.
 pub(crate) async fn write_private(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    replace_with_mode(path, content, 0o600, |_| Ok(()), drop).await
+    write_with_mode(path, content, 0o600).await
 }
 
-/// Takes other users' access to a file away, and removes what an interrupted [`write()`] has left. Blocks.
+/// Takes other users' access to a file away, and removes what an interrupted write of an earlier release has left. Blocks.
 pub(crate) fn make_private(path: &Path) {
-    let _ = std::fs::remove_file(aside(path));
+    let _ = std::fs::remove_file(path.with_added_extension("standind-new"));
     if let Err(error) = std::fs::set_permissions(path, Permissions::from_mode(0o600))
         && error.kind() != io::ErrorKind::NotFound
     {
@@ -241,63 +236,22 @@ pub(crate) fn make_private(path: &Path) {
     }
 }
 
-/// Where the new content of a file is written first: beside it, under a name that no other program uses.
-fn aside(path: &Path) -> PathBuf {
-    let mut aside = OsString::from(path);
-    aside.push(".standind-new");
-    aside.into()
+async fn write_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
+    let content = content.to_vec();
+    write_with(path, move |path| atomic_file::replace(path, &content, mode, Durability::Durable)).await
 }
 
-/// As [`write()`]; what `mark` makes of the new file is there before its content and its name, and
-/// `keep` has it as soon as the file has its name, whatever comes then.
-///
-/// # Errors
-/// As [`write()`], an error of `mark` included.
-pub async fn replace<T>(
+/// Runs `write` on another thread, and keeps track of whether the file is failing.
+pub(crate) async fn write_with(
     path: &Path,
-    content: &[u8],
-    mark: impl FnOnce(&fs::File) -> io::Result<T>,
-    keep: impl FnOnce(T),
+    write: impl FnOnce(&Path) -> io::Result<()> + Send + 'static,
 ) -> Result<(), FileError> {
-    replace_with_mode(path, content, 0o666, mark, keep).await
-}
-
-async fn replace_with_mode<T>(
-    path: &Path,
-    content: &[u8],
-    mode: u32,
-    mark: impl FnOnce(&fs::File) -> io::Result<T>,
-    keep: impl FnOnce(T),
-) -> Result<(), FileError> {
-    let aside = aside(path);
-    let (mut directory, mut file) = (None, None);
-    let replace = async {
-        // Opened while there is nothing to be undone yet.
-        let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty());
-        let directory = directory.insert(fs::File::open(parent.unwrap_or(Path::new("."))).await?);
-        let file = file.insert(
-            fs::File::options().write(true).create(true).truncate(true).mode(mode).open(&aside).await?,
-        );
-        let marked = mark(file)?;
-        file.write_all(content).await?;
-        // What a write beside us could not do is told here; syncing would keep it to itself.
-        file.flush().await?;
-        file.sync_all().await?;
-        fs::rename(&aside, path).await?;
-        keep(marked);
-        // The name is durable once its directory is.
-        directory.sync_all().await
+    let work = move |path: &Path| {
+        write(path).map_err(|error| told(path, &error))?;
+        lock(&FAILING).remove(path);
+        Ok(())
     };
-    let done: io::Result<()> = replace.await;
-    // Closing a file can block, too.
-    let finish = move |path: &Path| {
-        drop((directory, file));
-        done.inspect(|()| _ = lock(&FAILING).remove(path)).map_err(|error| {
-            let _ = std::fs::remove_file(aside);
-            told(path, &error)
-        })
-    };
-    on_file(path, finish).await.unwrap_or(Err(FileError::Other))
+    on_file(path, work).await.unwrap_or(Err(FileError::Other))
 }
 
 /// The files whose last use has failed. A write may be repeated every second, and is logged once.
@@ -341,33 +295,24 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_file_write_on_a_full_disk_leaves_the_old_content() {
+    async fn a_failed_write_leaves_the_old_content() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("state");
         write(&path, b"old").await.unwrap();
-        // The new file is one that takes nothing.
-        std::os::unix::fs::symlink("/dev/full", folder.path().join("state.standind-new")).unwrap();
-        assert_eq!(write(&path, b"new").await, Err(FileError::Full));
+        let obstacle = folder.path().join(".standin-new.state");
+        std::fs::create_dir(&obstacle).unwrap();
+        assert_eq!(write(&path, b"new").await, Err(FileError::Other));
         assert_eq!(read(&path).await.unwrap(), b"old");
+
+        std::fs::remove_dir(obstacle).unwrap();
         write(&path, b"new").await.unwrap();
         assert_eq!(read(&path).await.unwrap(), b"new");
     }
 
     #[tokio::test]
-    async fn the_mark_is_handed_over_once_its_file_has_the_name() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("file");
-        let there = || std::fs::read_to_string(&path).unwrap_or_default();
-        let mut seen = String::new();
-        let mark = |_: &fs::File| Ok(there());
-        let done = replace(&path, b"new", mark, |before| seen = format!("{before} then {}", there()));
-        assert_eq!(done.await, Ok(()));
-        assert_eq!(seen, " then new");
-        // An error before that costs the mark and nothing else.
-        let fails = |_: &fs::File| Err::<(), _>(io::ErrorKind::StorageFull.into());
-        let done = replace(&path, b"newer", fails, |()| seen.clear());
-        assert_eq!(done.await, Err(FileError::Full));
-        assert_eq!((there().as_str(), seen.as_str()), ("new", " then new"));
+    async fn a_full_disk_is_reported_as_such() {
+        let written = write_with(Path::new("/dev/full"), |path| std::fs::write(path, "new")).await;
+        assert_eq!(written, Err(FileError::Full));
     }
 
     #[test]
@@ -397,14 +342,15 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("digests");
         let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
-        for public in [&path, &aside(&path)] {
+        let leftover = path.with_added_extension("standind-new");
+        for public in [&path, &leftover] {
             std::fs::write(public, "old").unwrap();
             std::fs::set_permissions(public, Permissions::from_mode(0o644)).unwrap();
         }
 
         make_private(&path);
         assert_eq!(mode(), 0o600);
-        assert!(!aside(&path).exists());
+        assert!(!leftover.exists());
 
         write_private(&path, b"new").await.unwrap();
         assert_eq!(mode(), 0o600);

@@ -3,16 +3,17 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
-use std::process;
+
+use tempfile::{Builder, TempPath};
 
 use super::Refusal;
 
-/// A file that appears under its name once it is complete.
+/// A file that appears under its name once it is complete. One that is not finished is not left behind.
 #[derive(Debug)]
 pub struct AtomicFile {
     to: PathBuf,
     /// Where it is written first; nowhere else for a device or a pipe, which cannot be replaced.
-    aside: Option<PathBuf>,
+    aside: Option<TempPath>,
     file: BufWriter<File>,
 }
 
@@ -42,13 +43,13 @@ impl AtomicFile {
         if to.is_dir() {
             return Err(refuse("that is a directory".to_owned()));
         }
-        let mut beside = name.to_os_string();
-        beside.push(format!(".{}.part", process::id()));
-        let aside = to.with_file_name(beside);
-        // A file that a killed process has left would keep its mode.
-        let _ = fs::remove_file(&aside);
-        let file =
-            options.write(true).create_new(true).open(&aside).map_err(|why| refuse(why.to_string()))?;
+
+        options.write(true).create_new(true);
+        let (file, aside) = Builder::new()
+            .prefix(&Path::new(name).with_added_extension("part-"))
+            .make_in(to.with_file_name(""), |path| options.open(path))
+            .map_err(|why| refuse(why.to_string()))?
+            .into_parts();
         Ok(Self { to: to.clone(), aside: Some(aside), file: BufWriter::new(file) })
     }
 
@@ -59,18 +60,8 @@ impl AtomicFile {
     ) -> Result<(), Refusal> {
         write(&mut self.file)
             .and_then(|()| self.file.flush())
-            .and_then(|()| self.aside.as_ref().map_or(Ok(()), |aside| fs::rename(aside, &self.to)))
+            .and_then(|()| self.aside.map_or(Ok(()), |aside| Ok(aside.persist(&self.to)?)))
             .map_err(|why| Refusal::file(&self.to, &why.to_string()))
-    }
-}
-
-/// A file that was not finished is not left behind.
-impl Drop for AtomicFile {
-    fn drop(&mut self) {
-        // After a rename there is nothing to remove.
-        if let Some(aside) = &self.aside {
-            let _ = fs::remove_file(aside);
-        }
     }
 }
 
@@ -80,19 +71,18 @@ mod tests {
 
     #[test]
     fn a_file_appears_whole_or_not_at_all() {
-        let folder = std::env::temp_dir().join(format!("standin-aside-{}", process::id()));
-        fs::create_dir_all(&folder).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let folder = directory.path();
         let to = folder.join("a.json");
         let written = AtomicFile::begin(&to).unwrap().finish(|out| out.write_all(b"{}\n"));
         assert!(written.is_ok() && fs::read(&to).unwrap() == b"{}\n");
         let failed = AtomicFile::begin(&to).unwrap().finish(|_| Err(std::io::Error::other("full")));
         assert_eq!(failed.unwrap_err().status, 65);
         drop(AtomicFile::begin(&to).unwrap());
-        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1, "nothing is left beside it");
+        assert_eq!(fs::read_dir(folder).unwrap().count(), 1, "nothing is left beside it");
         assert_eq!(fs::read(&to).unwrap(), b"{}\n");
-        for wrong in [folder.join("no/such/folder.json"), folder.clone()] {
+        for wrong in [folder.join("no/such/folder.json"), folder.to_owned()] {
             assert_eq!(AtomicFile::begin(&wrong).unwrap_err().status, 65, "{}", wrong.display());
         }
-        fs::remove_dir_all(&folder).unwrap();
     }
 }
