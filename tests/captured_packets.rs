@@ -20,10 +20,5 @@ fn entries(file: &str, part: &str) -> Vec<Value> {
 
 /// An entry's packet.
 pub(crate) fn bytes(entry: &Value) -> Vec<u8> {
-    let hex = entry["hex"].as_str().unwrap();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::decode(entry["hex"].as_str().unwrap()).unwrap()
 }

@@ -14,7 +14,7 @@ use standin_ctdb::wire::{
     encode_message, encode_reply, encode_request,
 };
 
-use crate::captured_packets::{self, hex, of_ctdb};
+use crate::captured_packets::{self, of_ctdb};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
@@ -71,7 +71,7 @@ fn check_fields(name: &str, frame: &[u8], pdu: &Pdu<'_>, decoded: &Value) {
             "srvid": hex64(srvid.0),
             "srvid_name": srvid.name().map(|name| format!("CTDB_SRVID_{name}")),
             "datalen": data.len(),
-            "data": hex(data),
+            "data": hex::encode(data),
         }),
         Body::ControlRequest(ControlRequest { opcode, srvid, client, flags, data }) => json!({
             "opcode": opcode.0,
@@ -80,13 +80,13 @@ fn check_fields(name: &str, frame: &[u8], pdu: &Pdu<'_>, decoded: &Value) {
             "client_id": client.0,
             "flags": hex32(flags.bits()),
             "datalen": data.len(),
-            "data": hex(data),
+            "data": hex::encode(data),
         }),
         Body::ControlReply(ControlReply { status, data, error }) => {
             if !error.is_empty() {
                 fields["error"] = String::from_utf8_lossy(error).into();
             }
-            json!({ "status": status, "datalen": data.len(), "errorlen": error.len(), "data": hex(data) })
+            json!({ "status": status, "datalen": data.len(), "errorlen": error.len(), "data": hex::encode(data) })
         }
         Body::Tunnel(_) | Body::Other { .. } => panic!("{name}: not recognised"),
     };
@@ -102,7 +102,7 @@ fn check_fields(name: &str, frame: &[u8], pdu: &Pdu<'_>, decoded: &Value) {
 fn check_bytes(name: &str, frame: &[u8], pdu: &Pdu<'_>) {
     let mut encoded = Vec::new();
     pdu.encode(&mut encoded);
-    assert_eq!(hex(&encoded), hex(frame), "{name}");
+    assert_eq!(hex::encode(&encoded), hex::encode(frame), "{name}");
 }
 
 /// The payload by its meaning, and the packet around it once more.
@@ -144,7 +144,7 @@ fn check_payload(name: &str, frame: &[u8], pdu: &Pdu<'_>, asked: Option<Opcode>,
     if let Some(recorded) = recorded {
         assert_eq!(shape.as_ref(), Some(recorded), "{name}");
     }
-    assert_eq!(hex(&encoded), hex(frame), "{name}");
+    assert_eq!(hex::encode(&encoded), hex::encode(frame), "{name}");
 }
 
 /// A reply's payload in the words of the recording.
@@ -280,7 +280,7 @@ fn every_recorded_event_packet_decodes_to_its_fields_and_encodes_to_its_bytes() 
             (fields, packet.to_bytes())
         };
         assert_eq!(fields, entry["decoded"], "{name}");
-        assert_eq!(hex(&encoded), hex(&bytes), "{name}");
+        assert_eq!(hex::encode(&encoded), hex::encode(&bytes), "{name}");
     }
 }
 

@@ -11,7 +11,7 @@ use standin_gossip::wire::{
     push_publish, push_update,
 };
 
-use crate::captured_packets::{self, hex, of_redis};
+use crate::captured_packets::{self, of_redis};
 
 #[test]
 fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
@@ -22,7 +22,7 @@ fn every_recorded_packet_decodes_to_its_fields_and_encodes_to_its_bytes() {
         assert_eq!(recorded["length"], frame.len(), "{name}");
         let packet = Packet::read(&frame).unwrap_or_else(|why| panic!("{name}: {why}"));
         assert_eq!(fields(&packet, frame.len()), recorded["decoded"], "{name}");
-        assert_eq!(hex(&encoded(&packet)), hex(&frame), "{name}");
+        assert_eq!(hex::encode(encoded(&packet)), hex::encode(&frame), "{name}");
         seen.push(packet.kind.unwrap());
     }
     assert_eq!(seen.len(), 24);
@@ -118,7 +118,7 @@ fn fields(packet: &Packet<'_>, length: usize) -> Value {
             "upd_slots": ranges(&slots),
         }),
         Body::Module { module_id, kind, payload } => json!({
-            "module_id_raw_hex": hex(&module_id),
+            "module_id_raw_hex": hex::encode(module_id),
             "len": payload.len(),
             "mod_type": kind,
             "payload": text(payload),

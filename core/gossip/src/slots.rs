@@ -3,17 +3,21 @@
 use alloc::vec::Vec;
 use core::fmt;
 
+use crc::{CRC_16_XMODEM, Crc};
+
 /// Slots of a cluster. They count from 0.
 pub const SLOTS: u16 = 16384;
 
 /// Bytes of a [`Bitmap`]: a bit a slot.
 pub const BITMAP: usize = 2048;
 
+static CRC16: Crc<u16> = Crc::<u16>::new(&CRC_16_XMODEM);
+
 /// The slot a key falls into: CRC16/XMODEM of the key, or of what stands between its first `{`
 /// and the next `}` if anything does.
 #[must_use]
 pub fn key_slot(key: &[u8]) -> u16 {
-    crc16(hash_tag(key).unwrap_or(key)) % SLOTS
+    CRC16.checksum(hash_tag(key).unwrap_or(key)) % SLOTS
 }
 
 /// What is hashed of a key with a hash tag.
@@ -23,27 +27,6 @@ fn hash_tag(key: &[u8]) -> Option<&[u8]> {
     let close = tag.iter().position(|&byte| byte == b'}')?;
     (close > 0).then_some(&tag[..close])
 }
-
-/// CRC16/XMODEM: polynomial 0x1021, begins at 0, not reflected.
-fn crc16(bytes: &[u8]) -> u16 {
-    bytes.iter().fold(0, |crc, &byte| (crc << 8) ^ CRC_TABLE[usize::from((crc >> 8) as u8 ^ byte)])
-}
-
-const CRC_TABLE: [u16; 256] = {
-    let mut table = [0_u16; 256];
-    let mut byte = 0;
-    while byte < 256 {
-        let mut crc = (byte as u16) << 8;
-        let mut bit = 0;
-        while bit < 8 {
-            crc = if crc & 0x8000 == 0 { crc << 1 } else { (crc << 1) ^ 0x1021 };
-            bit += 1;
-        }
-        table[byte] = crc;
-        byte += 1;
-    }
-    table
-};
 
 /// A set of slots as ranges: a few bytes for a set as operators make them, 32 KiB for the worst.
 ///
@@ -308,7 +291,11 @@ mod tests {
             assert_eq!(key_slot(key.as_bytes()), slot, "{key}");
         }
         for untagged in ["foo{}{bar}", "foo}{bar", "foo{bar"] {
-            assert_eq!(key_slot(untagged.as_bytes()), crc16(untagged.as_bytes()) % SLOTS, "{untagged}");
+            assert_eq!(
+                key_slot(untagged.as_bytes()),
+                CRC16.checksum(untagged.as_bytes()) % SLOTS,
+                "{untagged}"
+            );
         }
     }
 

@@ -476,8 +476,7 @@ impl Reader {
 
 /// Whether these programs are in `PATH`; in CI they have to be.
 fn has_programs(names: &[&str]) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let missing = names.iter().find(|name| !std::env::split_paths(&path).any(|dir| dir.join(name).exists()));
+    let missing = names.iter().find(|name| which::which(name).is_err());
     test_has(missing.map_or(Ok(()), |name| Err(Error::new(format!("{name} is not installed: see .ci/run")))))
 }
 

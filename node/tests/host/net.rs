@@ -403,7 +403,7 @@ fn golden(name: &str) -> Vec<u8> {
     const CAPTURE: &str = include_str!("../../../tests/captures/ctdb-golden.json");
     let (_, after) = CAPTURE.split_once(&format!("\"name\": \"{name}\"")).unwrap();
     let hex = after.split("\"hex\": \"").nth(1).unwrap().split('"').next().unwrap();
-    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
+    hex::decode(hex).unwrap()
 }
 
 #[test]

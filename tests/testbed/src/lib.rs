@@ -110,7 +110,7 @@ pub fn usable() -> Result<()> {
         return Err(Error::new("namespaces are made by root only: run this as root"));
     }
     for tool in ["ip", "unshare", "nsenter", "timeout"] {
-        if !shell::on_path(tool) {
+        if which::which(tool).is_err() {
             return Err(Error::new(format!("`{tool}` is not installed (iproute2, util-linux, coreutils)")));
         }
     }
@@ -129,7 +129,7 @@ pub fn has_ctdb() -> Result<()> {
             return Err(Error::new(format!("{file} is missing: install the package `ctdb`")));
         }
     }
-    if !shell::on_path("ethtool") {
+    if which::which("ethtool").is_err() {
         return Err(Error::new(
             "`ethtool` is not installed: ctdb's scripts take every link for down without it",
         ));
@@ -155,7 +155,7 @@ pub fn has_keepalived() -> Result<()> {
 ///
 /// The program is missing; the error names the package.
 pub fn has_prometheus() -> Result<()> {
-    if shell::on_path("promtool") && shell::on_path("prometheus") {
+    if which::which("promtool").is_ok() && which::which("prometheus").is_ok() {
         return Ok(());
     }
     Err(Error::new("`prometheus` or `promtool` is not installed: install the package `prometheus`"))

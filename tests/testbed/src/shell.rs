@@ -69,12 +69,6 @@ pub(crate) fn ip_batch(namespace: &str, lines: &[String]) -> Result<()> {
     if said.ok() { Ok(()) } else { Err(Error::new(format!("in {namespace}: {} ({text})", said.err.trim()))) }
 }
 
-/// Whether a program is found on `PATH`.
-pub(crate) fn on_path(tool: &str) -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    std::env::split_paths(&path).any(|folder| Path::new(&folder).join(tool).is_file())
-}
-
 /// What went wrong, from a file operation.
 pub(crate) fn io<T>(what: &Path, result: std::io::Result<T>) -> Result<T> {
     result.map_err(|why| Error::new(format!("{}: {why}", what.display())))

@@ -6,6 +6,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use crc::{CRC_64_REDIS, Crc};
 use sha1_smol::Sha1;
 
 use super::super::machine::Gossip;
@@ -168,20 +169,13 @@ fn restore(machine: &mut Gossip, call: &mut Request<'_>) -> Outcome {
     if is_dump(call.word(2)) { call.ok() } else { refuse("DUMP payload version or checksum are wrong") }
 }
 
+static CRC64: Crc<u64> = Crc::<u64>::new(&CRC_64_REDIS);
+
 /// Behind what is dumped stand the RDB version (2 bytes) and a checksum of all before it (8 bytes),
 /// the least byte first. Any version will do: nothing of the dump is read.
 fn is_dump(payload: &[u8]) -> bool {
     let Some((said, checksum)) = payload.split_last_chunk::<8>() else { return false };
-    said.len() >= 2 && u64::from_le_bytes(*checksum) == crc64(said)
-}
-
-/// Redis' CRC-64: Jones' polynomial, bits reflected, from 0, nothing added at the end.
-fn crc64(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0, |crc, byte| {
-        (0..8).fold(crc ^ u64::from(*byte), |crc, _| {
-            if crc & 1 == 1 { crc >> 1 ^ 0x95ac_9329_ac4b_c9b5 } else { crc >> 1 }
-        })
-    })
+    said.len() >= 2 && u64::from_le_bytes(*checksum) == CRC64.checksum(said)
 }
 
 fn stats(_: &mut Gossip, call: &mut Request<'_>) -> Outcome {
@@ -245,10 +239,10 @@ mod tests {
         // Those of Redis 7.2 and Valkey 8, of Redis 7.4, and of Valkey 9.
         for version in [11, 12, 80] {
             let mut later = [version, 0].to_vec();
-            later.extend_from_slice(&crc64(&later).to_le_bytes());
+            later.extend_from_slice(&CRC64.checksum(&later).to_le_bytes());
             assert!(is_dump(&later), "{version}");
         }
         // The check value that Redis' own test has.
-        assert_eq!(crc64(b"123456789"), 0xe9c6_d914_c4b8_d9ca);
+        assert_eq!(CRC64.checksum(b"123456789"), 0xe9c6_d914_c4b8_d9ca);
     }
 }

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::sync::mpsc::sync_channel;
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
-use std::{env, fs, iter};
+use std::{fs, iter};
 
 use nix::sys::signal::{SigSet, Signal};
 use serde_json::{Value, json};
@@ -215,7 +215,6 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
     let active_key = status.as_ref().and_then(|now| now.key.as_ref()?.file.as_ref()).map(Path::new);
     let disk = Disk::open(lock, config_file, active.clone(), active_key)?;
     let extras = Extras::read(disk.files(), disk.config_file());
-    let paths = env::var_os("PATH").unwrap_or_default();
     let trusted = unsafe_files::trusted_by_daemon();
     let executables = disk.files().parse(disk.config_file()).map(|file| Executables::of_this_host(&file));
     let state = HostState {
@@ -229,7 +228,7 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
         secrets: [],
         public_key: Some(recipient.public_key()),
         is_key_usable: disk.is_key_usable(),
-        has_systemctl: env::split_paths(&paths).any(|directory| directory.join("systemctl").exists()),
+        has_systemctl: which::which("systemctl").is_ok(),
         unfinished: read_json(&unfinished_apply::path()).ok(),
         extras,
         modified: disk.modified(),

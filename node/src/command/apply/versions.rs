@@ -12,7 +12,7 @@ pub(super) const HISTORY_MAX: usize = 32;
 pub(super) type History = Vec<String>;
 
 pub(super) fn hash(bytes: &[u8]) -> String {
-    digest(&SHA256, bytes).as_ref().iter().map(|byte| format!("{byte:02x}")).collect()
+    hex::encode(digest(&SHA256, bytes))
 }
 
 /// Adds a version, unless it is the last one already.

@@ -3,8 +3,6 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
-use nix::unistd::{AccessFlags, access};
-
 use crate::command::failure::{Failure, Outcome};
 
 /// Searched after the `PATH`, which often lacks `sbin`.
@@ -52,6 +50,5 @@ pub(super) fn find() -> Outcome<Programs> {
 }
 
 fn search(directories: &[PathBuf], name: &str) -> Option<PathBuf> {
-    let mut files = directories.iter().map(|directory| directory.join(name));
-    files.find(|file| file.is_file() && access(file, AccessFlags::X_OK).is_ok())
+    directories.iter().find_map(|directory| which::which(directory.join(name)).ok())
 }

@@ -103,11 +103,10 @@ pub(crate) fn parse(text: &str) -> Result<Vec<[u8; 32]>, String> {
 }
 
 fn from_hex(text: &str) -> Option<[u8; 32]> {
-    let digits: Vec<u8> =
-        text.chars().map(|letter| letter.to_digit(16).map(|digit| digit as u8)).collect::<Option<_>>()?;
-    let bytes: Vec<u8> = digits.as_chunks().0.iter().map(|[high, low]| high << 4 | low).collect();
+    let mut secret = [0; 32];
+    hex::decode_to_slice(text, &mut secret).ok()?;
     // A zeroed disk block is no secret.
-    <[u8; 32]>::try_from(bytes).ok().filter(|secret| digits.len() == 64 && *secret != [0; 32])
+    (secret != [0; 32]).then_some(secret)
 }
 
 /// What becomes of keys that a file has already.
@@ -149,8 +148,7 @@ pub(crate) fn generate() -> Result<[u8; 32], String> {
 
 /// The content of a file that has these keys.
 pub(crate) fn to_text(secrets: &[[u8; 32]]) -> String {
-    let line = |secret: &[u8; 32]| secret.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n";
-    secrets.iter().map(line).collect()
+    secrets.iter().map(|secret| hex::encode(secret) + "\n").collect()
 }
 
 /// Replaces the file with one that has these keys.

@@ -199,8 +199,8 @@ fn a_restored_host_brings_no_retired_key_back_and_no_message_has_a_key() {
     let messages = [0, 1].map(|host| reader.on(host, "cat /run/messages")).concat();
     assert!(messages.contains("ReadSealedKey"));
     for hex in [retired.trim(), current.trim()] {
-        let bytes = (0..64).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap());
-        let numbers = Vec::from_iter(bytes.map(|byte| byte.to_string())).join(",");
+        let bytes = hex::decode(&hex[..64]).unwrap();
+        let numbers = Vec::from_iter(bytes.iter().map(u8::to_string)).join(",");
         assert!(!messages.contains(hex) && !messages.contains(&numbers), "a message has a key");
     }
 }

@@ -32,8 +32,7 @@ const TEXT_MAX: usize = 500;
 /// `120 bytes: 43544442 01000000 ...`
 #[must_use]
 pub fn hexadecimal(bytes: &[u8]) -> String {
-    let words = bytes.chunks(4).take(8).map(|word| word.iter().map(|byte| format!("{byte:02x}")).collect());
-    let words: Vec<String> = words.collect();
+    let words: Vec<String> = bytes.chunks(4).take(8).map(hex::encode).collect();
     let more = if bytes.len() > 32 { " ..." } else { "" };
     format!("{} bytes: {}{more}", bytes.len(), words.join(" "))
 }

@@ -5,7 +5,7 @@ use super::{Finding, Repo};
 const CHECK: &str = "packages";
 
 /// All that the machines may depend on besides each other, sorted.
-const CORE: &[&str] = &["bitflags", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
+const CORE: &[&str] = &["bitflags", "crc", "fixedbitset", "rand_chacha", "serde", "sha1_smol"];
 
 const NO_OTHER_MACHINE: &str = "no machine depends on another";
 

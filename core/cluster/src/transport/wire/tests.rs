@@ -91,8 +91,7 @@ const RELEASED: [&str; 17] = [
 fn messages_have_their_released_bytes() {
     assert_eq!(samples().len(), RELEASED.len());
     for (message, hex) in samples().into_iter().zip(RELEASED) {
-        let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-        let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+        let bytes = hex::decode(hex).unwrap();
         if matches!(message, Message::Details { .. }) {
             // They have grown at the end, which also changes the two lengths before the fields.
             let fields = Frames::HEAD + 5;

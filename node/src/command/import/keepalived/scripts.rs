@@ -1,6 +1,5 @@
 //! How keepalived runs a script: without a shell, and as which user.
 
-use std::env;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -155,7 +154,7 @@ pub(super) fn find_program(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
         return Some(PathBuf::from(name)).filter(|path| path.is_file());
     }
-    env::split_paths(&env::var_os("PATH")?).map(|directory| directory.join(name)).find(|path| path.is_file())
+    which::which(name).ok()
 }
 
 pub(super) fn is_executable(path: &Path) -> bool {
