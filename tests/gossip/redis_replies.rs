@@ -7,7 +7,6 @@
 use std::fmt::Write as _;
 use std::io::{Read, Write};
 use std::net::{IpAddr, Ipv4Addr, TcpStream};
-use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
 use serde::Deserialize;
@@ -102,21 +101,20 @@ impl Ours {
 struct Theirs {
     server: Child,
     client: TcpStream,
-    dir: PathBuf,
+    _directory: tempfile::TempDir,
     id: String,
 }
 
 impl Theirs {
     fn new(scene: &Scene) -> Self {
-        let dir = std::env::temp_dir().join(format!("standin-replies-{}", std::process::id()));
-        std::fs::create_dir_all(&dir).unwrap();
+        let directory = tempfile::tempdir().unwrap();
         if !scene.nodes_conf.is_empty() {
-            std::fs::write(dir.join("nodes.conf"), &scene.nodes_conf).unwrap();
+            std::fs::write(directory.path().join("nodes.conf"), &scene.nodes_conf).unwrap();
         }
         let server = Command::new("redis-server")
             .args(["--bind", "127.0.0.1", "--port", &PORT.to_string(), "--cluster-enabled", "yes"])
             .args(["--cluster-node-timeout", "60000", "--save", "", "--dir"])
-            .arg(&dir)
+            .arg(directory.path())
             .stdout(Stdio::null())
             .spawn()
             .unwrap();
@@ -127,7 +125,7 @@ impl Theirs {
         });
         let client = client.unwrap();
         client.set_read_timeout(Some(std::time::Duration::from_millis(40))).unwrap();
-        let mut theirs = Self { server, client, dir, id: String::new() };
+        let mut theirs = Self { server, client, _directory: directory, id: String::new() };
         theirs.learn_id();
         scene.setup.iter().for_each(|line| drop(theirs.ask(line)));
         std::thread::sleep(std::time::Duration::from_millis(scene.wait_ms));
@@ -156,7 +154,6 @@ impl Drop for Theirs {
     fn drop(&mut self) {
         let _ = self.server.kill();
         let _ = self.server.wait();
-        let _ = std::fs::remove_dir_all(&self.dir);
     }
 }
 

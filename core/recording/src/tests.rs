@@ -1,4 +1,3 @@
-use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 
 use standin_base::rng::Rng;
@@ -86,9 +85,7 @@ fn overlapping_recordings_of_one_run_are_joined() {
 
 #[test]
 fn a_ring_has_a_snapshot_and_all_later_records_however_often_it_wraps() {
-    let path = std::env::temp_dir().join(format!("standin-ring-test-{}", std::process::id()));
-    let file = File::options().create(true).truncate(true).read(true).write(true).open(&path).unwrap();
-    fs::remove_file(path).unwrap();
+    let file = tempfile::tempfile().unwrap();
     let size = *ring::SIZES.start();
     file.set_len(size).unwrap();
     ring::initialise(&file, size, &header(1)).unwrap();

@@ -1,15 +1,14 @@
 //! What `standin check --no-host` finds in files. It sends nothing.
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 const BASE: &str = "nodes = '10.0.0.1'\nkey-file = '/etc/standin/key'\n[[address]]\naddress = ['192.0.2.1/24', '2001:db8::1/64']\ninterface = 'eth0'\n";
 
 /// The exit status and the output for a main file, with these empty files in its `standin.d`.
-fn check(test: &str, text: &str, fragments: &[&str]) -> (i32, String) {
-    let directory =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("check-{test}-{}", std::process::id()));
+fn check(text: &str, fragments: &[&str]) -> (i32, String) {
+    let temporary = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let directory = temporary.path();
     fs::create_dir_all(directory.join("standin.d")).unwrap();
     fs::write(directory.join("standin.toml"), text).unwrap();
     fragments.iter().for_each(|name| fs::write(directory.join("standin.d").join(name), "").unwrap());
@@ -19,14 +18,13 @@ fn check(test: &str, text: &str, fragments: &[&str]) -> (i32, String) {
         .arg(directory.join("standin.toml"))
         .output()
         .unwrap();
-    fs::remove_dir_all(directory).unwrap();
     (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
 }
 
 #[test]
 fn an_ignored_fragment_is_named() {
-    assert_eq!(check("ignored", BASE, &["a.toml", "a.toml~", ".a.swp"]).0, 0);
-    let (status, output) = check("ignored", BASE, &["x.conf"]);
+    assert_eq!(check(BASE, &["a.toml", "a.toml~", ".a.swp"]).0, 0);
+    let (status, output) = check(BASE, &["x.conf"]);
     assert!(status == 78 && output.contains("standin.d/x.conf is ignored"), "{output}");
 }
 
@@ -44,7 +42,7 @@ fn a_check_of_its_own_floating_address_is_named() {
             false,
         ),
     ] {
-        let (status, output) = check("target", &format!("{BASE}[[check]]\nname = 'web'\n{options}"), &[]);
+        let (status, output) = check(&format!("{BASE}[[check]]\nname = 'web'\n{options}"), &[]);
         assert_eq!(
             (status == 78, output.contains("tests the floating address")),
             (warns, warns),
@@ -58,7 +56,7 @@ fn reading_stops_after_the_first_errors() {
     let unknown = (0..5_000).rev().map(|number| format!("k{number} = 1\n")).collect();
     let list = |name| format!("{name} = [{}]", "1,".repeat(5_000));
     for text in [unknown, "?\n".repeat(5_000), "[[check]]\n".repeat(5_000), list("nodes"), list("address")] {
-        let (status, output) = check("errors", &text, &[]);
+        let (status, output) = check(&text, &[]);
         assert!(
             status == 78 && output.contains("standin.toml:1:") && output.contains("too many errors"),
             "{output}"

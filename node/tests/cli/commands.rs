@@ -16,12 +16,10 @@ fn without_a_daemon_the_command_says_where_it_looked() {
 
 #[test]
 fn the_daemon_writes_a_man_page_for_its_configuration_file() {
-    let directory = format!("{}/manual-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
-    std::fs::create_dir_all(&directory).unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let mut standind = Command::new(STANDIND);
-    assert!(standind.args(["--write-manual", &directory]).status().unwrap().success());
-    let page = std::fs::read_to_string(format!("{directory}/standin.toml.5")).unwrap();
-    std::fs::remove_dir_all(directory).unwrap();
+    assert!(standind.arg("--write-manual").arg(directory.path()).status().unwrap().success());
+    let page = std::fs::read_to_string(directory.path().join("standin.toml.5")).unwrap();
     assert!(page.contains("\n.TH STANDIN.TOML 5 ") && page.contains("\n.SS [[address]]\n"), "{page}");
 }
 

@@ -21,7 +21,7 @@ fn a_failure_gives_a_scenario_and_a_page() {
     let (alone, scenario) = run(&format!("{command} --shrink"));
     assert!(status != 0 && alone != 0 && report.contains(&scenario), "{report}\n{scenario}");
 
-    let file = temporary("burst.scn");
+    let (_directory, [file]) = temporary(["burst.scn"]);
     fs::write(&file, scenario).unwrap();
     assert_eq!(run(&format!("scenario run --no-trace {file}")).0, alone);
     assert_eq!(run(&format!("{command} --html {file}")).0, alone);

@@ -45,9 +45,8 @@ fn the_hetzner_guide_uses_under_a_tenth_of_the_budget() {
     }
     lines.push(format!("end {}s\n", MINUTES * 60 + 1));
 
-    let scenario = temporary("hetzner-budget.scn");
+    let (_directory, [scenario]) = temporary(["hetzner-budget.scn"]);
     fs::write(&scenario, lines.join("\n")).unwrap();
     let (status, report) = run(&format!("scenario run --no-trace {scenario}"));
-    fs::remove_file(scenario).unwrap();
     assert_eq!(status, 0, "{report}");
 }

@@ -122,7 +122,7 @@ fn a_printed_scenario_has_a_header_unless_it_is_of_ctdb() {
 
 #[test]
 fn merging_names_ctdb_in_the_commands_of_0_8_0() {
-    let [shard, merged] = ["unnamed.json", "named.json"].map(temporary);
+    let (_directory, [shard, merged]) = temporary(["unnamed.json", "named.json"]);
     output(&format!("sim --protocol ctdb --seeds 1 {SHORT} --shard 1/1 --json {shard}"));
     let mut file: Value = serde_json::from_str(&take(&shard)).unwrap();
     file["protocols"][0]["passed"] = 0.into();
@@ -135,7 +135,6 @@ fn merging_names_ctdb_in_the_commands_of_0_8_0() {
     fs::write(&shard, file.to_string()).unwrap();
 
     let (_, report) = run(&format!("sim merge {shard} --json {merged}"));
-    fs::remove_file(shard).unwrap();
 
     let command = "standin-sim sim --seed 1 --protocol ctdb --nodes 3";
     for line in

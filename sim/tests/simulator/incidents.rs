@@ -3,7 +3,6 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec;
@@ -19,15 +18,13 @@ fn sample(name: &str) -> Vec<u8> {
 
 /// The exit status and the standard output.
 fn replay(recording: &[u8], options: &[&str]) -> (i32, String) {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let file = temporary(&format!("incident-{}", COUNT.fetch_add(1, Ordering::Relaxed)));
+    let (_directory, [file]) = temporary(["incident"]);
     fs::write(&file, recording).unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_standin-sim"))
         .args(["replay", &file])
         .args(options)
         .output()
         .unwrap();
-    fs::remove_file(file).unwrap();
     eprint!("{}", String::from_utf8_lossy(&output.stderr));
     (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap())
 }
@@ -175,8 +172,8 @@ fn a_recording_that_begins_long_after_the_start_knows_the_holders() {
 
 #[test]
 fn every_output_works_without_a_replay() {
-    let (file, page) = (without_field(&sample("231268b9/incident"), "jobs"), temporary("derived.html"));
-    let scenario = temporary("derived.scn");
+    let file = without_field(&sample("231268b9/incident"), "jobs");
+    let (_directory, [page, scenario]) = temporary(["derived.html", "derived.scn"]);
     fs::write(&page, "an earlier page, which everybody may read").unwrap();
     let (status, text) =
         replay(&file, &["--other-build", "--trace=inputs", "--html", &page, "--into-scenario", &scenario]);

@@ -24,12 +24,17 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use tempfile::TempDir;
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-fn temporary(name: &str) -> String {
-    format!("{}/reports-{}-{name}", env!("CARGO_TARGET_TMPDIR"), std::process::id())
+/// A temporary directory, and paths in it that do not exist yet.
+fn temporary<const N: usize>(names: [&str; N]) -> (TempDir, [String; N]) {
+    let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let files = names.map(|name| directory.path().join(name).display().to_string());
+    (directory, files)
 }
 
 /// The standard output of a command line that succeeds, as `cargo xtask` prints it.
@@ -118,7 +123,7 @@ fn a_campaign_ends_with_the_total_of_all_protocols() {
 
 #[test]
 fn the_benchmark_finds_a_planted_bug_with_both_strategies() {
-    let file = temporary("bench.json");
+    let (_directory, [file]) = temporary(["bench.json"]);
     let report =
         output(&format!("sim bench --plant one-direction-enough --attempts 1 --cap 600 --json {file}"));
     assert!(report.contains("\n  one-direction-enough  "), "{report}");
@@ -128,7 +133,7 @@ fn the_benchmark_finds_a_planted_bug_with_both_strategies() {
 
 #[test]
 fn a_scenario_and_its_page_admit_split_brain() {
-    let file = temporary("page.html");
+    let (_directory, [file]) = temporary(["page.html"]);
     let report = output(&format!("scenario run docs/images/partition_ctdb.scn --no-trace --html {file}"));
     assert!(report.ends_with("\npassed with split brain\n"), "{report}");
     let summary =
@@ -139,7 +144,7 @@ fn a_scenario_and_its_page_admit_split_brain() {
 #[test]
 fn the_picture_in_the_readme_is_what_the_simulator_draws() {
     let draw = "scenario draw docs/images/partition_ctdb.scn docs/images/partition_leases.scn --svg";
-    let file = temporary("partition.svg");
+    let (_directory, [file]) = temporary(["partition.svg"]);
     output(&format!("{draw} {file}"));
     let picture = take(&file);
     let (ctdb, leases) = picture.split_once("Standin's leases").expect("it has both panels");

@@ -12,10 +12,9 @@ use crate::{output, take, temporary};
 
 /// Checks the messages, inputs and effects on the page of a scenario, and returns its data.
 fn check_page(name: &str, scenario: &str, expected: &[&str]) -> Value {
-    let [file, html] = ["scn", "html"].map(|kind| temporary(&format!("words-{name}.{kind}")));
+    let (_directory, [file, html]) = temporary([&format!("words-{name}.scn"), "words.html"]);
     fs::write(&file, scenario).unwrap();
     output(&format!("scenario run {file} --trace inputs --html {html}"));
-    fs::remove_file(file).unwrap();
     let page = take(&html);
     let data = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap().0;
     let data: Value = serde_json::from_str(data).unwrap();

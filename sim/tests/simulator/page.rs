@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::process::{Command, id};
+use std::process::Command;
 use std::{env, fs};
 
 use serde_json::{Value, json};
@@ -146,23 +146,21 @@ fn a_browser_draws_the_page_without_an_error() {
     let outcome = story();
     // Times, three addresses, the leader and three hosts; the outage from 60 s on.
     let expected = json!([8, HEADING.title, "Worst minute: 60 s from 42.6 s", "#t=0s..140s", true, []]);
-    assert_eq!(seen("run", &page(&outcome), AFTER), expected);
+    assert_eq!(seen(&page(&outcome), AFTER), expected);
     let earlier = ["downtime of 10.1.0.11 at 23:59:24", "downtime of 10.1.0.12 at 23:59:24"];
     let (span, ticks) = (["The incident: 4 s from 23:59:57.5"], ["23:59:58", "00:00:00"]);
     let expected = json!([span, ["web1", "web2", "<b>"], earlier, [""], ticks, []]);
-    assert_eq!(seen("incident", &incident_page(&outcome), AFTER_INCIDENT), expected);
+    assert_eq!(seen(&incident_page(&outcome), AFTER_INCIDENT), expected);
 }
 
 /// What a script at the end of a page sees.
-fn seen(name: &str, page: &str, script: &str) -> Value {
-    let folder = env::temp_dir().join(format!("standin-page-{}-{name}", id()));
-    fs::create_dir_all(&folder).expect("a folder can be made");
+fn seen(page: &str, script: &str) -> Value {
+    let temporary = tempfile::tempdir().expect("a directory can be made");
+    let folder = temporary.path();
     let file = folder.join("page.html");
     let page = page.replace("<head>", &format!("<head>{BEFORE}"));
     fs::write(&file, page.replace("</body>", &format!("{script}</body>"))).expect("a file can be written");
-    let document = document(&file, &folder);
-    // The browser's helper processes may still write there.
-    let _ = fs::remove_dir_all(&folder);
+    let document = document(&file, folder);
 
     let seen = document.split_once("data-seen=\"").and_then(|(_, rest)| rest.split_once('"'));
     let seen = seen.unwrap_or_else(|| panic!("the page never came so far:\n{document}")).0;

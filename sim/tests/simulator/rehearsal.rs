@@ -204,7 +204,7 @@ fn tables_fit_80_columns_whatever_the_names() {
 
 #[test]
 fn only_a_terminal_gets_progress_and_wrapped_sentences() {
-    let file = temporary("nothing-served.scn");
+    let (_directory, [file]) = temporary(["nothing-served.scn"]);
     let head = "protocol cluster\nnodes 1\nset vips 1\nset units 10.1.0.10 a.service\nset checks a\n";
     fs::write(&file, format!("{head}set checks-need-units a\n")).unwrap();
     let line = format!("rehearse {file} --no-advice");
@@ -215,7 +215,6 @@ fn only_a_terminal_gets_progress_and_wrapped_sentences() {
     };
     let (shown, json, piped) = (on_terminal(""), on_terminal("--json"), on_terminal("| cat"));
     let report = output(&line);
-    fs::remove_file(file).unwrap();
 
     assert!(
         report.starts_with("Even without a fault, the simulated cluster serves no address.\n"),

@@ -4,7 +4,6 @@
 mod surface;
 
 use std::fs;
-use std::path::Path;
 use std::process::Command;
 
 use standin_sim::kit::Kit;
@@ -35,13 +34,13 @@ fn exit_statuses_stay() {
 /// Runs command lines in a directory with these files, and compares the fields of their output with a list. A line's
 /// output is the `.json` file that it ends with, or else its standard output.
 fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{list}-{}", std::process::id()));
-    fs::create_dir_all(&directory).unwrap();
+    let temporary = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let directory = temporary.path();
     files.iter().for_each(|(name, text)| fs::write(directory.join(name), text).unwrap());
     let mut found = Entries::new();
     for (name, line) in lines {
         let mut command = simulator();
-        command.args(line.split(' ')).current_dir(&directory).env("STANDIN_COMMIT", "0123abcd");
+        command.args(line.split(' ')).current_dir(directory).env("STANDIN_COMMIT", "0123abcd");
         let output = command.output().unwrap();
         let text = match line.rsplit(' ').next().filter(|last| last.ends_with(".json")) {
             Some(file) => fs::read_to_string(directory.join(file)).unwrap_or_default(),
@@ -59,7 +58,6 @@ fn check_json(list: &str, files: &[(&str, &str)], lines: &[(&str, &str)]) {
     }
     // What a shard keeps for `sim merge` is documented as internal.
     found.retain(|entry| !entry.contains(".merge."));
-    fs::remove_dir_all(directory).unwrap();
     verify([List::open(list).compare(&found)]);
 }
 
@@ -200,15 +198,14 @@ fn the_shards_of_a_campaign_of_0_8_0_are_merged() {
 /// Such a scenario may reach either kit, depending on its header and its directory.
 #[test]
 fn a_scenario_with_leases_only_is_refused_with_its_line_and_the_upgrade_step() {
-    let directory =
-        Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("leases-only-{}", std::process::id()));
-    fs::create_dir_all(&directory).unwrap();
+    let temporary = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let directory = temporary.path();
 
     for header in ["", "protocol ctdb", "protocol cluster"] {
         let scenario = format!("{header}\nnodes 3\nset leases-only 1\nset public 3\nat 5s disable n0\n");
         fs::write(directory.join("old.scn"), scenario).unwrap();
         let output =
-            simulator().args(["scenario", "run", "old.scn"]).current_dir(&directory).output().unwrap();
+            simulator().args(["scenario", "run", "old.scn"]).current_dir(directory).output().unwrap();
 
         let report = String::from_utf8_lossy(&output.stdout);
         let expected =
@@ -216,5 +213,4 @@ fn a_scenario_with_leases_only_is_refused_with_its_line_and_the_upgrade_step() {
         assert!(report.contains(expected), "{header}: {output:?}");
         assert_eq!(output.status.code(), Some(65));
     }
-    fs::remove_dir_all(directory).unwrap();
 }

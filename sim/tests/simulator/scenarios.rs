@@ -2,18 +2,15 @@
 
 use std::fs;
 use std::process::Command;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::{root, temporary};
 
 /// The exit status and all output.
 fn run(text: &str, options: &[&str]) -> (i32, String) {
-    static COUNT: AtomicU32 = AtomicU32::new(0);
-    let file = temporary(&format!("{}.scn", COUNT.fetch_add(1, Ordering::Relaxed)));
+    let (_directory, [file]) = temporary(["0.scn"]);
     fs::write(&file, text).unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_standin-sim"));
     let output = command.args(["scenario", "run", "--no-trace", &file]).args(options).output().unwrap();
-    fs::remove_file(file).unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 
@@ -95,7 +92,8 @@ fn an_invalid_sweep_or_action_is_refused_with_its_place() {
     ] {
         expect(&cluster(steps), &[], 65, &[problem]);
     }
-    expect(&cluster("at 1s..2s every 1s look"), &["--html", &temporary("sweep.html")], 65, &["is a sweep"]);
+    let (_directory, [page]) = temporary(["sweep.html"]);
+    expect(&cluster("at 1s..2s every 1s look"), &["--html", &page], 65, &["is a sweep"]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::fs;
 use std::io::Write;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn json(file: &str) -> Value {
 
 #[test]
 fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
-    let [part, merged, whole] = ["killed.json", "resumed.json", "whole.json"].map(temporary);
+    let (_directory, [part, merged, whole]) = temporary(["killed.json", "resumed.json", "whole.json"]);
     let campaign = "sim --protocol both --seeds 8 --nodes 2 --hours 0.01 --jobs 1";
     let shard = format!("{campaign} --shard 1/1 --json {part}");
     let mut child = Command::new(SIMULATOR).args(shard.split(' ')).stdout(Stdio::null()).spawn().unwrap();
@@ -50,7 +50,7 @@ fn a_killed_shard_resumes_and_merges_to_the_same_campaign() {
 
 #[test]
 fn parts_of_different_programs_are_refused() {
-    let [program, one, two] = ["other-program", "one.json", "two.json"].map(temporary);
+    let (_directory, [program, one, two]) = temporary(["other-program", "one.json", "two.json"]);
     // Copied by another process: a file that this one has open for writing could be inherited by a child of another test.
     let mut copy = Command::new("sh");
     copy.args(["-c", r#"cp "$0" "$1" && cat >>"$1""#, SIMULATOR, &program]).stdin(Stdio::piped());
@@ -66,7 +66,6 @@ fn parts_of_different_programs_are_refused() {
     assert_eq!(refused.status.code(), Some(65));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("`program` is "), "{refused:?}");
     assert!(output(&format!("sim merge {one} {two} --any-build")).ends_with("  2 of 2 seeds\n"));
-    [program, one, two].iter().for_each(|file| fs::remove_file(file).unwrap());
 }
 
 #[test]
@@ -74,25 +73,24 @@ fn the_guides_commands_for_gnu_parallel_give_the_campaign_in_one_piece() {
     let guide = fs::read_to_string(root().join("docs/simulator/guide.md")).unwrap();
     let mut blocks = guide.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
     let commands = blocks.find(|block| block.contains("| parallel ")).expect("the guide uses GNU parallel");
-    let directory = PathBuf::from(temporary("parallel"));
-    fs::create_dir_all(&directory).unwrap();
+    let home = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let directory = home.path();
     symlink(SIMULATOR, directory.join("standin-sim")).unwrap();
     // Only this machine, which needs no ssh.
     fs::write(directory.join("machines"), ":\n").unwrap();
     let mut shell = Command::new("bash");
-    shell.args(["-ec", commands]).current_dir(&directory).env("HOME", &directory).env("runs", "32");
+    shell.args(["-ec", commands]).current_dir(directory).env("HOME", directory).env("runs", "32");
     let ran = shell.output().unwrap();
     assert!(ran.status.success(), "it needs GNU parallel: {ran:?}");
     let printed = String::from_utf8(ran.stdout).unwrap();
     let (_, merged) = printed.split_once("cluster bursts 1 to 32, merged from 8 parts\n").expect(&printed);
 
-    let file = temporary("unsplit.json");
+    let (_directory, [file]) = temporary(["unsplit.json"]);
     let whole = output(&format!("sim --bursts --seeds 32 --json {file}"));
     let (counts, rest) = whole.split_once('\n').unwrap().1.split_once("\ntotals\n").expect(&whole);
     assert!(counts.contains("runs with accepted limits"), "{whole}");
     assert_eq!(merged, format!("{counts}{}", &rest[rest.find("\ncampaign hash ").expect(&whole)..]));
     assert_eq!(fs::read_to_string(directory.join("campaign.json")).unwrap(), take(&file));
-    fs::remove_dir_all(directory).unwrap();
 }
 
 #[test]

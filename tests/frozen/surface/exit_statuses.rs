@@ -32,12 +32,11 @@ pub(crate) fn check(situation: &str, program: &str, sh: impl Fn() -> Command) {
 /// As [`check`], in an empty directory of this host.
 #[track_caller]
 pub(crate) fn check_offline(situation: &str, program: &str) {
-    let directory = std::env::temp_dir().join(format!("{situation}-{}", std::process::id()));
-    std::fs::create_dir_all(&directory).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let directory = temporary.path();
     check(situation, program, || {
         let mut sh = Command::new("sh");
-        sh.current_dir(&directory);
+        sh.current_dir(directory);
         sh
     });
-    std::fs::remove_dir_all(directory).unwrap();
 }

@@ -1,7 +1,6 @@
 //! `cargo xtask` keeps its released commands and flags, and the lists themselves work as described.
 
 use std::fs;
-use std::path::Path;
 
 use crate::surface::{self, Entries, List};
 use crate::xtask;
@@ -58,7 +57,8 @@ fn a_command_builds_only_the_program_that_it_runs_and_names_it() {
 
 #[test]
 fn a_list_names_what_differs_and_recording_only_adds() {
-    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("list-{}.txt", std::process::id()));
+    let temporary = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let path = temporary.path().join("list.txt");
     fs::write(&path, "key\nnode: number\nnodes: number\n").unwrap();
     let found: Entries = ["key.file: string", "node: string", "nodes: number"].map(str::to_owned).into();
 
@@ -73,5 +73,4 @@ fn a_list_names_what_differs_and_recording_only_adds() {
     assert!(report.contains("node: number") && !report.contains("New"), "{report}");
     let recorded = fs::read_to_string(&path).unwrap();
     assert_eq!(recorded, "key\nkey.file: string\nnode: number\nnode: string\nnodes: number\n");
-    fs::remove_file(path).unwrap();
 }

@@ -45,22 +45,19 @@ struct Outcome {
 
 /// Runs [`planted`] as `cargo xtask ci` runs a test.
 fn run(plant: &str, adjust: impl FnOnce(&mut Command) -> &mut Command) -> Outcome {
-    let file = |kind: &str| format!("{}/gate-{}-{plant}.{kind}", env!("CARGO_TARGET_TMPDIR"), process::id());
+    let directory = tempfile::tempdir().unwrap();
+    let file = |kind: &str| directory.path().join(kind);
     let mut runner = Command::new(&*crate::TOOLS);
     runner.arg("run-test").arg(env::current_exe().unwrap());
     runner.args(["--exact", "gate::planted", "--nocapture", "--ignored"]);
     runner.env(PLANT, plant).env(ATTEMPTS, file("attempts")).env(REPORT, file("report"));
     let output = adjust(runner.env_remove("CI").env_remove("NEXTEST_TEST_NAME")).output().unwrap();
-    let take = |kind: &str| {
-        let text = fs::read_to_string(file(kind)).unwrap_or_default();
-        let _ = fs::remove_file(file(kind));
-        text
-    };
+    let read = |kind: &str| fs::read_to_string(file(kind)).unwrap_or_default();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     Outcome {
         passed: output.status.success(),
-        attempts: take("attempts").len(),
-        report: take("report"),
+        attempts: read("attempts").len(),
+        report: read("report"),
         stderr,
     }
 }

@@ -76,6 +76,12 @@ pub fn run(root: &Path, args: &Args) -> i32 {
     if !args.supervised {
         return supervisor::run().unwrap_or_else(|why| Failure::cannot_run(why).print());
     }
+    let directory = match tempfile::tempdir() {
+        Ok(directory) => directory,
+        Err(error) => return Failure::cannot_run(format!("no directory for reports: {error}")).print(),
+    };
+    let reports = directory.path();
+
     let failed = |done: &[(_, Ended, _)]| done.iter().any(|(_, ended, _)| matches!(ended, Ended::Failed(_)));
     let began = Instant::now();
     let mut done = Vec::new();
@@ -92,11 +98,11 @@ pub fn run(root: &Path, args: &Args) -> i32 {
         println!("── {}: {}", step.name, command_line(step));
         if let (Some(nice), None) = (step.beside, &args.only) {
             println!("── {} runs beside the next steps; its output follows later", step.name);
-            beside.push(Beside::start(root, step, nice));
+            beside.push(Beside::start(root, reports, step, nice));
             continue;
         }
         let start = Instant::now();
-        let ended = run_step(root, step).unwrap_or_else(Ended::Failed);
+        let ended = run_step(root, reports, step).unwrap_or_else(Ended::Failed);
         if let Ended::Skipped(why) = &ended {
             println!("── {} is SKIPPED: {why}", step.name);
         }
@@ -110,7 +116,7 @@ pub fn run(root: &Path, args: &Args) -> i32 {
     }
     let mut listed = String::new();
     for (name, ended, _) in &mut done {
-        let report = Report::take(root, name);
+        let report = Report::read(&reports.join(*name));
         *ended = report.qualify(ended.clone());
         listed += &report.0;
     }
@@ -126,14 +132,14 @@ struct Beside {
 }
 
 impl Beside {
-    fn start(root: &Path, step: &'static Step, nice: i8) -> Self {
+    fn start(root: &Path, reports: &Path, step: &'static Step, nice: i8) -> Self {
         let start = || {
             let target = crate::target(root);
             fs::create_dir_all(&target)?;
             let log = target.join(format!("ci-{}.log", step.name));
             let said = File::create(&log)?;
             let mut work = if let Work::Tests(suite) = step.work {
-                tests(root, step.name, suite, &[]).map_err(io::Error::other)?
+                tests(root, &reports.join(step.name), suite, &[]).map_err(io::Error::other)?
             } else if let Work::Kernel(options, tests) = step.work {
                 kernel_tests(root, options, tests).map_err(io::Error::other)?
             } else if let Work::Cargo(args) = step.work {
@@ -168,7 +174,7 @@ impl Beside {
     }
 }
 
-fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
+fn run_step(root: &Path, reports: &Path, step: &Step) -> Result<Ended, String> {
     if let Some(tool) = step.tool.filter(|tool| !has_tool(root, tool)) {
         return Ok(lacking(tool, in_ci()));
     }
@@ -184,7 +190,7 @@ fn run_step(root: &Path, step: &Step) -> Result<Ended, String> {
             args.iter().map(OsString::from),
         ),
         Work::Tests(suite) => {
-            let mut tests = tests(root, step.name, suite, &[])?;
+            let mut tests = tests(root, &reports.join(step.name), suite, &[])?;
             if matches!(suite, Suite::Remaining | Suite::Slow) {
                 recordings::keep(root, &mut tests);
             }

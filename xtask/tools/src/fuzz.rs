@@ -296,7 +296,8 @@ mod tests {
 
     #[test]
     fn files_become_lines_and_keep_names_that_tell_something() {
-        let folder = env::temp_dir().join(format!("standin-corpus-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path().join("corpus");
         let inputs: [(&str, &[u8]); 3] =
             [("0a64efc60100cd52", b"a\n"), ("two words", b"\0\""), ("link.reply", b"it's")];
         fs::create_dir_all(&folder).unwrap();
@@ -311,7 +312,6 @@ mod tests {
         let after = bytes();
         fs::write(&packed, format!("{text}<<<<<<< ours\n")).unwrap();
         let damaged = corpus(&folder);
-        fs::remove_file(&packed).unwrap();
 
         assert_eq!(text, "\"a\\n\"\nlink.reply \"it's\"\ntwo_words \"\\0\\\"\"\n");
         assert_eq!((before.as_ref().map(BTreeSet::len), &after), (Ok(3), &before));

@@ -241,7 +241,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_end_of_a_process_is_noticed_at_once() {
-        let program = std::env::temp_dir().join(format!("named-{}", std::process::id()));
+        let directory = tempfile::tempdir().unwrap();
+        // No other process on this host may have its name.
+        let program = directory.path().join(format!("named-{}", std::process::id()));
         fs::copy("/bin/sleep", &program).unwrap();
         let mut child = Command::new(&program).arg("60").spawn().unwrap();
         let (facts, mut reported) = tokio::sync::mpsc::unbounded_channel();
@@ -261,6 +263,5 @@ mod tests {
         assert_eq!(fact, Some(Fact::ProcessExited("web".into())));
         assert!(!runs().await, "an ended process does not run, though its parent has not waited");
         child.wait().unwrap();
-        fs::remove_file(program).unwrap();
     }
 }

@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn a_key_is_made_once_and_changed_in_two_steps() {
-        let folder = std::env::temp_dir().join(format!("standin-key-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let folder = temporary.path().join("new");
         let path = folder.join("key");
         make(&path, Existing::None).unwrap();
         let labels = || read(&path).unwrap().iter().map(|key| key.label).collect::<Vec<_>>();

@@ -107,7 +107,8 @@ fn conflicting_options_are_refused() {
 
 #[test]
 fn a_scenario_ends_with_its_verdict() {
-    let root = std::env::temp_dir().join(format!("standin-scn-{}", std::process::id()));
+    let temporary = tempfile::tempdir().unwrap();
+    let root = temporary.path();
     let folder = root.join("scenarios");
     std::fs::create_dir_all(folder.join("links")).unwrap();
     let scenario = |word: &str, name: &str| {
@@ -163,7 +164,6 @@ fn a_scenario_ends_with_its_verdict() {
     }
     assert!(!folder.join("late.snap").exists(), "a failing run is not accepted");
     assert!(folder.join("links/nested.snap").exists(), "a snapshot lies beside its scenario");
-    std::fs::remove_dir_all(&root).unwrap();
 }
 
 #[test]
@@ -202,8 +202,8 @@ fn the_run_again_command_repeats_every_option() {
 
 #[test]
 fn a_campaign_in_parts_leaves_the_same_file_as_in_one_piece() {
-    let folder = std::env::temp_dir().join(format!("standin-parts-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
     let path = |name: &str| folder.join(name).display().to_string();
     let run = |line: &str| PROGRAM.sim(&sim(line)).unwrap_or_else(|refusal| refusal.status);
     let read = |name: &str| -> serde_json::Value {
@@ -226,13 +226,12 @@ fn a_campaign_in_parts_leaves_the_same_file_as_in_one_piece() {
     let failure = &read("1")["failures"][0];
     assert_eq!(failure["again"], "cargo xtask sim --seed 7 --protocol ticker --plant stalls");
     assert!(failure["failed_at_us"].is_u64(), "{failure}");
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
 fn shards_shrink_their_failures_as_a_campaign_in_one_piece_does() {
-    let folder = std::env::temp_dir().join(format!("standin-shrunk-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).unwrap();
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
     let [whole, one, two, merged] =
         ["whole", "1", "2", "merged"].map(|name| folder.join(name).display().to_string());
     let seeds = "--protocol ticker --set Panics=1 --nodes 2 --hours 0.2 --faults power --seeds 50";
@@ -268,7 +267,6 @@ fn shards_shrink_their_failures_as_a_campaign_in_one_piece_does() {
         };
         assert_eq!(PROGRAM.scenario(&args), Ok(3), "{example}");
     }
-    std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]

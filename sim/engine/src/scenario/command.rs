@@ -308,11 +308,12 @@ mod tests {
 
     #[test]
     fn an_accepted_snapshot_passes_its_check() -> io::Result<()> {
-        let folder = std::env::temp_dir().join(format!("standin-scenario-{}", std::process::id()));
+        let temporary = tempfile::tempdir()?;
+        let folder = temporary.path();
         fs::create_dir_all(folder.join("ticker"))?;
         let file = folder.join("ticker/tick.scn");
         let protocols = [Protocol::of::<TickerKit>()];
-        let folders = [folder.clone()];
+        let folders = [folder.to_owned()];
         let said = |verb: Verb, files: &[PathBuf]| -> io::Result<(u8, String)> {
             let mut out = Vec::new();
             let status = carry_out(verb, files, &protocols, &mut out)?;
@@ -345,6 +346,6 @@ mod tests {
             status == REFUSED && text.contains("…/ticker/tick.scn:2:7: a word is missing here"),
             "{text}"
         );
-        fs::remove_dir_all(&folder)
+        Ok(())
     }
 }

@@ -226,16 +226,14 @@ mod tests {
     const SUMMARY: &str = "# ticker; trace hash 1\n\n    start  noticed since\n        2  tick\n";
 
     /// A scenario in a folder of its own, which is removed afterwards.
-    fn beside(name: &str, test: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
-        let folder = std::env::temp_dir().join(format!("standin-{name}-{}", std::process::id()));
-        fs::create_dir_all(&folder)?;
-        test(&folder.join("a.scn"))?;
-        fs::remove_dir_all(&folder)
+    fn beside(test: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        test(&directory.path().join("a.scn"))
     }
 
     #[test]
     fn snapshots_are_read_as_they_were_meant() -> io::Result<()> {
-        beside("snapshots-read", |scenario| {
+        beside(|scenario| {
             let header = "---\nsource: any.rs\ninput_file: a.scn\n---\n";
             let holders = "# ticker\nwarnings: none\n";
             for (text, of) in [(TRACE, Form::Trace), (SUMMARY, Form::Summary), (holders, Form::Holders)] {
@@ -257,7 +255,7 @@ mod tests {
 
     #[test]
     fn the_hash_is_compared_only_if_the_snapshot_has_one() -> io::Result<()> {
-        beside("snapshots-hash", |scenario| {
+        beside(|scenario| {
             let other = SUMMARY.replace("hash 1", "hash 2");
             fs::write(path_beside(scenario), SUMMARY)?;
             assert!(matches!(check(scenario, &other)?, Checked::Differs(_)));
@@ -271,7 +269,7 @@ mod tests {
 
     #[test]
     fn an_accepted_snapshot_keeps_its_header_or_has_none() -> io::Result<()> {
-        beside("snapshots-written", |scenario| {
+        beside(|scenario| {
             let written = || fs::read_to_string(path_beside(scenario));
             assert_eq!((form(scenario)?, check(scenario, SUMMARY)?), (Form::Summary, Checked::Missing));
             accept(scenario, SUMMARY)?;

@@ -255,31 +255,30 @@ mod tests {
 
     #[test]
     fn the_sentences_of_a_directory_are_checked_once_they_are_accepted() -> io::Result<()> {
-        let directory = std::env::temp_dir().join(format!("standin-sentences-{}", std::process::id()));
-        fs::create_dir_all(&directory)?;
-        let (scenario, file) = (directory.join("a.scn"), sentences::path(&directory, "ticker"));
-        let said = |verb, path: &PathBuf| -> io::Result<Said> {
+        let temporary = tempfile::tempdir()?;
+        let directory = temporary.path();
+        let (scenario, file) = (directory.join("a.scn"), sentences::path(directory, "ticker"));
+        let said = |verb, path: &Path| -> io::Result<Said> {
             let mut out = Vec::new();
-            let status =
-                carry_out(verb, std::slice::from_ref(path), &[Protocol::of::<TickerKit>()], &mut out)?;
+            let status = carry_out(verb, &[path.to_owned()], &[Protocol::of::<TickerKit>()], &mut out)?;
             Ok((status, String::from_utf8_lossy(&out).into_owned()))
         };
         fs::write(&scenario, "nodes 1\nat 1s look\nend 3.5s\n")?;
-        said(Verb::Accept, &directory)?;
-        assert!(!file.exists() && said(Verb::Check, &directory)?.1.ends_with("\n1 checked, 0 failed\n"));
+        said(Verb::Accept, directory)?;
+        assert!(!file.exists() && said(Verb::Check, directory)?.1.ends_with("\n1 checked, 0 failed\n"));
         said(Verb::Accept, &file)?;
         assert!(fs::read_to_string(&file)?.ends_with("scenarios\ntick: N\n"));
-        assert!(said(Verb::Check, &directory)?.1.ends_with("\n2 checked, 0 failed\n"));
+        assert!(said(Verb::Check, directory)?.1.ends_with("\n2 checked, 0 failed\n"));
 
         fs::write(&scenario, "nodes 1\nat 1s poke n0\nend 3.5s\n")?;
         said(Verb::Accept, &scenario)?;
-        let (status, text) = said(Verb::Check, &directory)?;
+        let (status, text) = said(Verb::Check, directory)?;
         assert!(status == DIFFERS && text.contains("+ poked:\n") && text.ends_with("1 failed\n"), "{text}");
 
         fs::write(&scenario, "nodes 1\nexpect within 1s ticked n0 9\n")?;
         let (status, text) = said(Verb::Accept, &file)?;
         assert!(status == DIFFERS && text.contains("a.scn, which fails"), "{text}");
-        assert!(said(Verb::Accept, &sentences::path(&directory, "tikker"))?.1.contains("no scenario of"));
-        fs::remove_dir_all(&directory)
+        assert!(said(Verb::Accept, &sentences::path(directory, "tikker"))?.1.contains("no scenario of"));
+        Ok(())
     }
 }

@@ -184,11 +184,11 @@ mod tests {
 
     #[test]
     fn a_clone_without_the_release_is_told_to_fetch_it() {
-        let clone = std::env::temp_dir().join(format!("standin-api-shallow-{}", std::process::id()));
-        assert!(Command::new("git").args(["init", "--quiet"]).arg(&clone).status().unwrap().success());
+        let temporary = tempfile::tempdir().unwrap();
+        let clone = temporary.path();
+        assert!(Command::new("git").args(["init", "--quiet"]).arg(clone).status().unwrap().success());
 
-        let error = unpack(&clone, &clone).unwrap_err();
-        fs::remove_dir_all(clone).unwrap();
+        let error = unpack(clone, clone).unwrap_err();
 
         assert!(error.contains("run `git fetch --unshallow`"), "{error}");
     }

@@ -75,15 +75,15 @@ const COMPATIBLE: &[Case] = &[
 ];
 
 /// The API of crates, each of which may use the first.
-fn api(test: &str, stable: &[&str], crates: &[(&str, &str)]) -> Api {
-    let folder = std::env::temp_dir().join(format!("standin-api-{test}-{}", std::process::id()));
-    fs::create_dir_all(&folder).unwrap();
+fn api(stable: &[&str], crates: &[(&str, &str)]) -> Api {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = temporary.path();
     for (index, (name, source)) in crates.iter().enumerate() {
         fs::write(folder.join("lib.rs"), source).unwrap();
         let run = |tool: &mut Command| {
-            tool.args(["--edition=2024", "--crate-type=lib", "--crate-name", name, "--out-dir"]).arg(&folder);
+            tool.args(["--edition=2024", "--crate-type=lib", "--crate-name", name, "--out-dir"]).arg(folder);
             if index > 0 {
-                tool.args(["--extern", crates[0].0, "-L"]).arg(&folder);
+                tool.args(["--extern", crates[0].0, "-L"]).arg(folder);
             }
             assert!(tool.arg(folder.join("lib.rs")).status().unwrap().success());
         };
@@ -92,9 +92,7 @@ fn api(test: &str, stable: &[&str], crates: &[(&str, &str)]) -> Api {
             run(Command::new("rustc").args(["--emit=metadata", "--cap-lints=allow"]));
         }
     }
-    let api = load(crates.iter().map(|(name, _)| folder.join(format!("{name}.json"))), stable).unwrap();
-    fs::remove_dir_all(folder).unwrap();
-    api
+    load(crates.iter().map(|(name, _)| folder.join(format!("{name}.json"))), stable).unwrap()
 }
 
 /// What `after` breaks of `before`, by way of the record's text.
@@ -102,10 +100,10 @@ fn breaks(before: &Api, after: &Api) -> Vec<Break> {
     Record::parse(&Record::of(before).to_string()).unwrap().breaks(after)
 }
 
-fn check_cases(test: &str, cases: &[Case]) {
+fn check_cases(cases: &[Case]) {
     let api = |source: fn(&Case) -> &str| {
         let module = |(index, case)| format!("pub mod case{index}_ {{ {} }}\n", source(case));
-        api(test, &["core"], &[("standin_core", &cases.iter().enumerate().map(module).collect::<String>())])
+        api(&["core"], &[("standin_core", &cases.iter().enumerate().map(module).collect::<String>())])
     };
     let breaks = breaks(&api(|case| case.0), &api(|case| case.1));
     for (index, (before, after, expected)) in cases.iter().enumerate() {
@@ -117,18 +115,17 @@ fn check_cases(test: &str, cases: &[Case]) {
 
 #[test]
 fn changes_that_break_programs_are_found() {
-    check_cases("breaking", BREAKING);
+    check_cases(BREAKING);
 }
 
 #[test]
 fn items_may_move_be_renamed_and_grow() {
-    check_cases("compatible", COMPATIBLE);
+    check_cases(COMPATIBLE);
 }
 
 #[test]
 fn a_type_keeps_its_identity_across_crates() {
-    let api =
-        |core, node| api("crates", &["core", "node"], &[("standin_core", core), ("standin_node", node)]);
+    let api = |core, node| api(&["core", "node"], &[("standin_core", core), ("standin_node", node)]);
     let before = api("pub struct S;", "pub struct Own; pub fn f(_: standin_core::S, _: Own) {}");
     let core = "mod m { pub struct N; pub struct Moved; } pub use m::{N as S, Moved}; pub type A = S;";
     let moved = api(core, "pub use standin_core::Moved as Own; pub fn f(_: standin_core::A, _: Own) {}");
@@ -146,7 +143,7 @@ fn a_type_keeps_its_identity_across_crates() {
 fn only_the_stable_modules_are_recorded() {
     let core = "pub mod time { pub fn f() {} } pub mod timeline { pub fn f() {} } pub fn f() {}";
     let sim = "pub use standin_core; pub mod cli { pub fn main() {} pub fn other() {} }";
-    let api = api("stable", STABLE, &[("standin_core", core), ("standin_sim", sim)]);
+    let api = api(STABLE, &[("standin_core", core), ("standin_sim", sim)]);
 
     let record = Record::of(&api).to_string();
 
@@ -158,12 +155,12 @@ fn only_the_stable_modules_are_recorded() {
 
 #[test]
 fn the_check_fails_once_a_recorded_item_is_removed() {
-    let released = api("removed", STABLE, &[("standin_core", "pub mod time { pub fn f() {} }")]);
-    let changed = api("removed", STABLE, &[("standin_core", "pub mod time {}")]);
-    let file = std::env::temp_dir().join(format!("standin-api-{}.api", std::process::id()));
+    let released = api(STABLE, &[("standin_core", "pub mod time { pub fn f() {} }")]);
+    let changed = api(STABLE, &[("standin_core", "pub mod time {}")]);
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("released.api");
     fs::write(&file, Record::of(&released).to_string()).unwrap();
 
     assert_eq!(compare(&file, &released), Ok(true));
     assert_eq!(compare(&file, &changed), Ok(false));
-    fs::remove_file(file).unwrap();
 }

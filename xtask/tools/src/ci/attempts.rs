@@ -3,9 +3,8 @@
 //! nextest's own retries cannot tell one failure from another, so they are off.
 
 use std::ffi::OsString;
-use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
-use std::process::{self, Command};
+use std::process::Command;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 use std::{env, thread};
@@ -67,10 +66,9 @@ fn retry_if_late(program: &OsString, args: &[OsString]) -> io::Result<i32> {
 
 /// The exit status and standard error. That goes through a file: a leftover daemon would keep a pipe open.
 fn run_once(test: &mut Command) -> io::Result<(i32, String)> {
-    let path = env::temp_dir().join(format!("standin-test-stderr-{}", process::id()));
-    let writer = File::options().create_new(true).append(true).open(&path)?;
-    let mut reader = File::open(&path)?;
-    fs::remove_file(&path)?;
+    let file = tempfile::Builder::new().append(true).tempfile()?;
+    let mut reader = file.reopen()?;
+    let writer = file.into_file();
     let mut child = test.stderr(writer).spawn()?;
     let (send, exit) = mpsc::channel();
     thread::spawn(move || send.send(child.wait()));

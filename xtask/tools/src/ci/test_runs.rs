@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{self, Command};
 
 use standin_testbed::verdict::{REPORT, SKIPPED};
@@ -15,11 +15,16 @@ use crate::{build, cargo};
 /// Runs the quick tests; arguments, such as a part of a name, go to cargo and select among all tests that need no root.
 pub fn quick(root: &Path, args: &[OsString]) -> i32 {
     let suite = if args.is_empty() { Suite::Quick } else { Suite::Offline };
-    let status = match tests(root, "quick", suite, args) {
+    let reports = match tempfile::tempdir() {
+        Ok(directory) => directory,
+        Err(error) => return Failure(CARGO_FAILED, error.to_string()).print(),
+    };
+    let report = reports.path().join("quick");
+    let status = match tests(root, &report, suite, args) {
         Ok(mut tests) => status(&mut tests),
         Err(why) => Failure(CARGO_FAILED, why).print(),
     };
-    print!("{}", Report::take(root, "quick").0);
+    print!("{}", Report::read(&report).0);
     status
 }
 
@@ -34,7 +39,7 @@ pub(super) fn build_all(root: &Path) -> Result<i32, String> {
 }
 
 /// The command that runs a suite, by cargo-nextest where it is installed. Without it nothing is retried.
-pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) -> Result<Command, String> {
+pub(super) fn tests(root: &Path, report: &Path, suite: Suite, user: &[OsString]) -> Result<Command, String> {
     if !matches!(suite, Suite::Snapshots | Suite::Simulation | Suite::SlowSimulation) {
         // Tests of other packages run these too, which cargo does not know.
         let mut programs = vec!["--bin=standind", "--bin=standin-sim"];
@@ -43,7 +48,7 @@ pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) ->
     }
     let args = suite.programs(root)?;
     let mut cargo = cargo(root);
-    cargo.env(REPORT, Report::path(root, step));
+    cargo.env(REPORT, report);
     if has_tool(root, "cargo nextest") {
         // This program, even after the build of the tests has replaced its file.
         let runner = format!("target.'cfg(all())'.runner=['/proc/{}/exe','run-test']", process::id());
@@ -72,15 +77,9 @@ pub(super) fn tests(root: &Path, step: &str, suite: Suite, user: &[OsString]) ->
 pub(super) struct Report(pub(super) String);
 
 impl Report {
-    fn path(root: &Path, step: &str) -> PathBuf {
-        crate::target(root).join(format!("ci-{step}-{}.report", process::id()))
-    }
-
-    /// Reads and removes it. There is no file if nothing was retried or skipped.
-    pub(super) fn take(root: &Path, step: &str) -> Self {
-        let path = Self::path(root, step);
-        let text = fs::read_to_string(&path).unwrap_or_default();
-        let _ = fs::remove_file(path);
+    /// There is no file if nothing was retried or skipped.
+    pub(super) fn read(path: &Path) -> Self {
+        let text = fs::read_to_string(path).unwrap_or_default();
         let mut lines: Vec<&str> = text.split_inclusive('\n').collect();
         lines.sort_unstable();
         lines.dedup();

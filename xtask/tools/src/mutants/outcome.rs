@@ -98,11 +98,11 @@ mod tests {
 
     #[test]
     fn only_a_complete_file_is_resumed() {
-        let file = std::env::temp_dir().join(format!("standin-outcome-{}", std::process::id()));
+        let temporary = tempfile::tempdir().unwrap();
+        let file = temporary.path().join("outcome");
         outcome(Verdict::Hung, 1.5).save(&file, None).unwrap();
         assert_eq!(Outcome::load(&file), Some(outcome(Verdict::Hung, 1.5)));
         fs::write(&file, &fs::read(&file).unwrap()[..20]).unwrap();
         assert_eq!(Outcome::load(&file), None);
-        fs::remove_file(file).unwrap();
     }
 }

@@ -41,18 +41,16 @@ fn made_up(series: Series, number: u64) -> Report {
 }
 
 /// A temporary directory for the files of campaigns.
-struct Directory(PathBuf, Cell<u32>);
+struct Directory(tempfile::TempDir, Cell<u32>);
 
 impl Directory {
-    fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("standin-{name}-{}", std::process::id()));
-        fs::create_dir_all(&path).unwrap();
-        Self(path, Cell::new(0))
+    fn new() -> Self {
+        Self(tempfile::tempdir().unwrap(), Cell::new(0))
     }
 
     /// The name of a new file.
     fn file(&self) -> String {
-        self.0.join(format!("{}.json", self.1.replace(self.1.get() + 1))).display().to_string()
+        self.0.path().join(format!("{}.json", self.1.replace(self.1.get() + 1))).display().to_string()
     }
 
     /// Runs a command line, and returns the name of its file.
@@ -71,12 +69,6 @@ impl Directory {
     }
 }
 
-impl Drop for Directory {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
-}
-
 fn run(line: &str) -> Result<u8, Refusal> {
     Program { name: "simulator", protocols: PROTOCOLS }.sim(&sim(line))
 }
@@ -87,7 +79,7 @@ fn read(file: &str) -> CampaignFile<BurstResult> {
 
 #[test]
 fn merged_bursts_and_pairs_equal_a_campaign_in_one_piece() {
-    let directory = Directory::new("merged-bursts");
+    let directory = Directory::new();
     for campaign in ["--bursts --from 5 --seeds 41", "--pairs", "--pairs --all-distances", "--triples"] {
         let whole = fs::read_to_string(directory.run(campaign)).unwrap();
         for of in [1, 2, 7] {
@@ -101,7 +93,7 @@ fn merged_bursts_and_pairs_equal_a_campaign_in_one_piece() {
 
 #[test]
 fn a_report_counts_exceptions_and_has_one_example_for_each_set_of_faults() {
-    let directory = Directory::new("grouped-bursts");
+    let directory = Directory::new();
     let parts = [1, 2].map(|number| directory.run(&format!("--pairs --shard {number}/2"))).join(" ");
     assert_eq!(run(&format!("merge {parts}")), Ok(1));
     let file = read(&directory.run(&format!("merge {parts}")));
@@ -142,7 +134,7 @@ FAILED  20 passed, 10 failed
 
 #[test]
 fn a_shard_of_bursts_resumes_from_its_file() {
-    let directory = Directory::new("resumed-bursts");
+    let directory = Directory::new();
     let shard = "--bursts --seeds 40 --shard 1/2";
     let whole = fs::read_to_string(directory.run(shard)).unwrap();
     // The first 10 bursts of that shard, with a mark that running them again would remove.
@@ -163,7 +155,7 @@ fn a_shard_of_bursts_resumes_from_its_file() {
 
 #[test]
 fn shards_that_make_no_campaign_of_bursts_are_refused() {
-    let directory = Directory::new("refused-bursts");
+    let directory = Directory::new();
     let [one, two, third, pairs, seeds, single] = [
         "--bursts --seeds 20 --shard 1/2",
         "--bursts --seeds 20 --shard 2/2",
