@@ -23,6 +23,8 @@ use alloc::vec::Vec;
 use core::fmt::{self, Write as _};
 
 pub use self::decode::decode;
+#[doc(hidden, alias = "internal")]
+pub use self::decode::{decode_strictly, refuse_zero_bytes};
 use crate::time::Duration;
 
 mod decode;
@@ -73,6 +75,9 @@ impl Problem {
             let (shown, lead, span) = excerpt(line, self.column - 1, self.width);
             writeln!(out, "  {:>gutter$} | {shown}", self.line)?;
             writeln!(out, "  {:>gutter$} | {:lead$}{:^<span$}", "", "", "")?;
+            if line.contains('\u{a0}') {
+                writeln!(out, "  {:>gutter$} = this line has a no-break space, which is not a blank", "")?;
+            }
         }
         writeln!(out, "  {:>gutter$} = expected {}", "", Shown(&self.expected))?;
         if let Some(nearest) = &self.nearest {

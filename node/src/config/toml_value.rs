@@ -1,10 +1,9 @@
 //! One value of a TOML file, what can be wrong with it, and where.
 
-use std::borrow::Cow;
 use std::fmt::Display;
 use std::ops::{Range, RangeInclusive};
 
-use standin_core::text::{Problem, Problems, decode, nearest, parse_duration};
+use standin_core::text::{Problem, Problems, nearest, parse_duration};
 use standin_core::time::Duration;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
@@ -185,42 +184,6 @@ impl<'a> Value<'a> {
             self.wrong(format!("is not a duration: {}", wrong.why)).within(wrong.start..wrong.end)
         })
     }
-}
-
-/// A file's text, in whichever way it was saved.
-///
-/// # Errors
-/// Where it is none.
-pub(crate) fn text_of(bytes: &[u8]) -> Result<Cow<'_, str>, Problem> {
-    let text = decode(bytes);
-    if let Some(at) = text.find(char::REPLACEMENT_CHARACTER) {
-        return Err(problem(
-            &text,
-            at..at + 1,
-            "these bytes are not valid text",
-            "UTF-8, which TOML requires",
-        ));
-    }
-    Ok(if text.contains(NO_BREAK) { with_plain_blanks(&text).into() } else { text })
-}
-
-/// A blank that keeps words together: copied from a web page, it looks as any other.
-const NO_BREAK: char = '\u{a0}';
-
-/// The text with plain blanks outside of quotes.
-fn with_plain_blanks(text: &str) -> String {
-    let (mut quote, mut escaped) = (None, false);
-    let plain = |letter: char| {
-        match (quote, letter) {
-            (_, '\n') => quote = None,
-            (None, '"' | '\'') => quote = Some(letter),
-            (Some(open), _) if open == letter && !escaped => quote = None,
-            _ => {}
-        }
-        escaped = letter == '\\' && !escaped;
-        if letter == NO_BREAK && quote.is_none() { ' ' } else { letter }
-    };
-    text.chars().map(plain).collect()
 }
 
 /// A reader stops after so many problems: locating each takes time in proportion to the file's size.

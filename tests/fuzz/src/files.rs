@@ -112,10 +112,6 @@ pub(crate) fn allocation_problem(file: &[u8]) {
 /// A scenario, by the protocol it names.
 pub(crate) fn scenario(file: &[u8]) {
     let Ok(text) = str::from_utf8(file) else { return };
-    // A zero byte at the start marks UTF-16, so `told` would count the lines of another text.
-    if file.iter().take(2).any(|byte| *byte == 0) {
-        return;
-    }
     let _ = parse::title(text);
     match parse::protocol(text) {
         Some(GossipKit::NAME) => run::<GossipKit>(text),

@@ -28,7 +28,7 @@ type Match = (String, u64, String);
 /// Each with its reason.
 fn parse(text: &str) -> Result<BTreeMap<Match, String>, String> {
     let mut all = BTreeMap::new();
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+    for (number, line) in (1..).zip(text.trim_prefix('\u{feff}').lines()) {
         let (run, reason) = line.split_once('#').unwrap_or((line, ""));
         let wrong = || {
             format!("{number}: expected `burst` or `pair`, a number, an exception, and a reason after `#`")

@@ -84,7 +84,7 @@ pub(super) type Table = BTreeMap<String, Row>;
 
 pub(super) fn parse(text: &str) -> Result<Table, String> {
     let mut table = Table::new();
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+    for (number, line) in (1..).zip(text.trim_prefix('\u{feff}').lines()) {
         let (values, reasons) = line.split_once('#').unwrap_or((line, ""));
         let mut words = values.split_whitespace();
         let Some(name) = words.next() else { continue };

@@ -1,25 +1,49 @@
-//! Texts as editors save them.
+//! From a file's bytes to its text.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
-use alloc::vec::Vec;
 
-/// The text of a file: UTF-8, or UTF-16 as some editors and shells write it. The mark before it is left out, and bytes
-/// that are no text become U+FFFD.
+use super::{Piece, Problem};
+
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+/// The text of a file whose comments may be in any encoding. A byte order mark is left out, and bytes that are not
+/// UTF-8 become U+FFFD.
 #[must_use]
 pub fn decode(file: &[u8]) -> Cow<'_, str> {
-    // No text has a zero byte in UTF-8, and a Latin letter has one in UTF-16.
-    match file {
-        [0xef, 0xbb, 0xbf, text @ ..] => String::from_utf8_lossy(text),
-        [0xff, 0xfe, text @ ..] | text @ [1..=u8::MAX, 0, ..] => utf_16(text, u16::from_le_bytes),
-        [0xfe, 0xff, text @ ..] | text @ [0, 1..=u8::MAX, ..] => utf_16(text, u16::from_be_bytes),
-        text => String::from_utf8_lossy(text),
+    String::from_utf8_lossy(file.trim_prefix(BYTE_ORDER_MARK))
+}
+
+/// The text of a file that must be UTF-8, without a byte order mark.
+///
+/// # Errors
+/// The position of the first byte that is not text. The problem does not quote the file, which may be secret.
+#[doc(hidden, alias = "internal")]
+pub fn decode_strictly(file: &[u8]) -> Result<&str, Problem> {
+    let file = file.trim_prefix(BYTE_ORDER_MARK);
+    let text = str::from_utf8(file).map_err(|error| {
+        not_text_after(&String::from_utf8_lossy(&file[..error.valid_up_to()]), "these bytes are not UTF-8")
+    })?;
+    refuse_zero_bytes(text)?;
+    Ok(text)
+}
+
+/// A zero byte is valid UTF-8, but no text file has one.
+///
+/// # Errors
+/// The position of the first.
+#[doc(hidden, alias = "internal")]
+pub fn refuse_zero_bytes(text: &str) -> Result<(), Problem> {
+    match text.split_once('\0') {
+        Some((before, _)) => Err(not_text_after(before, "this is a zero byte")),
+        None => Ok(()),
     }
 }
 
-fn utf_16(text: &[u8], unit: fn([u8; 2]) -> u16) -> Cow<'_, str> {
-    let units: Vec<u16> = text.chunks(2).map(|pair| unit([pair[0], *pair.get(1).unwrap_or(&0)])).collect();
-    String::from_utf16_lossy(&units).into()
+fn not_text_after(before: &str, what: &str) -> Problem {
+    let line = before.matches('\n').count() + 1;
+    let column = before.chars().rev().take_while(|letter| *letter != '\n').count() + 1;
+    Piece { text: "", line, column }.problem(what, "a text file saved as UTF-8, not as UTF-16 or Latin-1")
 }
 
 #[cfg(test)]
@@ -27,21 +51,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_the_same_however_it_was_saved() {
-        let text = "10.0.0.1\n# größer\n";
-        let pairs = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
-        let (little, big) = (pairs(u16::to_le_bytes), pairs(u16::to_be_bytes));
-        let marked = |mark: &[u8], text: &[u8]| [mark, text].concat();
-        for file in [
-            text.as_bytes().to_vec(),
-            marked(b"\xef\xbb\xbf", text.as_bytes()),
-            marked(b"\xff\xfe", &little),
-            marked(b"\xfe\xff", &big),
-            little,
-            big,
+    fn a_byte_order_mark_is_left_out() {
+        let file = "\u{feff}# größer\n".as_bytes();
+        assert_eq!(decode(file), "# größer\n");
+        assert_eq!(decode_strictly(file), Ok("# größer\n"));
+    }
+
+    #[test]
+    fn the_replacement_character_is_valid_text() {
+        assert_eq!(decode_strictly("# \u{fffd}".as_bytes()), Ok("# \u{fffd}"));
+    }
+
+    #[test]
+    fn lossy_decoding_replaces_other_encodings() {
+        assert_eq!(decode(b"# gr\xf6\xdfer"), "# gr\u{fffd}\u{fffd}er");
+    }
+
+    #[test]
+    fn strict_decoding_names_the_position_and_the_cause() {
+        for (file, line, column, what) in [
+            (&b"a\r\n\xc3\xa4 \xf6"[..], 2, 3, "these bytes are not UTF-8"),
+            (b"\xef\xbb\xbfa\xf6", 1, 2, "these bytes are not UTF-8"),
+            (b"\xff\xfea\0", 1, 1, "these bytes are not UTF-8"),
+            (b"a\0b\0", 1, 2, "this is a zero byte"),
         ] {
-            assert_eq!(decode(&file), text, "{file:x?}");
+            let problem = decode_strictly(file).unwrap_err();
+            assert_eq!((problem.line, problem.column, problem.what.as_str()), (line, column, what));
         }
-        assert_eq!((&*decode(b""), &*decode(b"\xff"), &*decode(b"a\0b")), ("", "\u{fffd}", "ab"));
     }
 }

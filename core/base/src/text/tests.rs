@@ -90,6 +90,12 @@ fn a_terminal_is_shown_no_control_characters() {
 }
 
 #[test]
+fn a_no_break_space_in_a_wrong_line_is_named() {
+    let shown = Problems::from(line("a").problem("no", "yes")).render("f", "a\u{a0}b");
+    assert!(shown.contains("= this line has a no-break space"), "{shown}");
+}
+
+#[test]
 fn only_the_first_problems_are_shown() {
     let mut problems = Problems::new();
     for line in 1..=25 {

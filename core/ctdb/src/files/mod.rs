@@ -18,20 +18,25 @@ use alloc::borrow::Cow;
 use alloc::format;
 
 use standin_base::address_syntax::{address_of, is_host, no_address};
-use standin_base::text::{Piece, Problem, decode};
+use standin_base::text::{Piece, Problem, decode, refuse_zero_bytes};
 
 /// A larger file is none of ours, whatever is in it. (Our limit: CTDB has none.)
 pub const FILE_BYTES_MAX: usize = 1 << 20;
 
-/// The text of a file that is not too large to be one. A no-break space is the blank that it looks like; what is no
-/// text becomes U+FFFD, which is right nowhere but in a comment.
+/// The text of a file that is refused as a whole if it is not text.
 pub(crate) fn text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
+    let text = any_text_of(file)?;
+    refuse_zero_bytes(&text)?;
+    Ok(text)
+}
+
+/// The text of a file that is not too large to be one. CTDB reads bytes, so a comment may be in any encoding.
+fn any_text_of(file: &[u8]) -> Result<Cow<'_, str>, Problem> {
     if file.len() > FILE_BYTES_MAX {
         let what = format!("the file has {} bytes", file.len());
         return Err(Piece::START.problem(what, format!("at most {FILE_BYTES_MAX} bytes")));
     }
-    let text = decode(file);
-    Ok(if text.contains('\u{a0}') { text.replace('\u{a0}', " ").into() } else { text })
+    Ok(decode(file))
 }
 
 /// From the beginning of `word`, a part of `line`, to the end of the line.
@@ -48,18 +53,21 @@ mod tests {
 
     use super::*;
 
-    /// The text in each way that editors, shells and web pages write it.
-    fn as_saved(text: &str) -> [Vec<u8>; 5] {
-        let pairs = |mark: [u8; 2], bytes: fn(u16) -> [u8; 2]| {
-            mark.into_iter().chain(text.encode_utf16().flat_map(bytes)).collect::<Vec<u8>>()
-        };
-        [
-            text.replace('\n', "\r\n").into(),
-            ["\u{feff}", text].concat().into(),
-            pairs([0xff, 0xfe], u16::to_le_bytes),
-            pairs([0xfe, 0xff], u16::to_be_bytes),
-            text.replace(' ', "\u{a0}").into(),
-        ]
+    /// The text as editors on other systems write it.
+    fn as_saved(text: &str) -> [Vec<u8>; 2] {
+        [text.replace('\n', "\r\n").into(), ["\u{feff}", text].concat().into()]
+    }
+
+    #[test]
+    fn a_comment_may_be_in_another_encoding() {
+        assert!(public_addresses::PublicAddresses::parse(b"# gr\xf6\xdfer\n10.0.0.9/24 eth0\n").is_ok());
+    }
+
+    #[test]
+    fn utf_16_is_refused_with_its_cause() {
+        let file: Vec<u8> = "\u{feff}10.0.0.1\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let error = format!("{}", nodes::Nodes::parse(&file).unwrap_err());
+        assert!(error.contains("saved as UTF-8"), "{error}");
     }
 
     #[test]

@@ -12,7 +12,7 @@ use alloc::format;
 use standin_base::sorted::SortedSet;
 use standin_base::text::{Piece, Problem, Problems, lines};
 
-use super::{from_here, text_of};
+use super::{any_text_of, from_here};
 use crate::tunables::{self, TUNABLES, Tunables};
 
 const EXPECTED_LINE: &str = "`Name=value`";
@@ -39,7 +39,7 @@ pub fn parse_lenient(file: &[u8]) -> (Tunables, Problems) {
 #[must_use]
 pub fn parse_again(file: &[u8], was: &Tunables) -> (Tunables, Problems) {
     let mut tunables = Tunables::default();
-    let text = match text_of(file) {
+    let text = match any_text_of(file) {
         Ok(text) => text,
         Err(problem) => return (was.clone(), problem.into()),
     };

@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
-use standin_core::text::Problem;
+use standin_core::text::{Problem, decode_strictly};
 use toml::de::{DeTable, DeValue};
 
 use super::tls::Trusted;
 use crate::config::ClusterFile;
 use crate::config::file::servers::Url;
 use crate::config::file::sources::Sources;
-use crate::config::toml_value::{in_order, problem, text_of};
+use crate::config::toml_value::{in_order, problem};
 use crate::os::launcher::Account;
 
 impl Sources {
@@ -31,8 +31,7 @@ pub(super) fn check_requirements(
     bytes: &[u8],
     runs: impl Fn(&str) -> bool,
 ) -> Result<(), String> {
-    let text = text_of(bytes).unwrap_or_default();
-    let text = text.trim_start_matches('\u{feff}');
+    let text = decode_strictly(bytes).unwrap_or_default();
     let (table, _) = DeTable::parse_recoverable(text);
     let Some(section) = table.get_ref().get("check") else { return Ok(()) };
     let checks = section.get_ref().as_array().map_or(std::slice::from_ref(section), |list| &list[..]);

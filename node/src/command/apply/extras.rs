@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use nix::unistd::{Group, User};
 use serde::{Deserialize, Serialize};
+use standin_core::text::{Problems, decode_strictly};
 
 use super::files::{Files, MAIN, text_of};
 use super::versions::History;
@@ -170,6 +171,17 @@ impl Extras {
         extras
     }
 
+    /// Refuses files that the daemon could not decode, if the main file is at `main`. Their texts do not show that.
+    pub(super) fn check_encoding(&self, main: &Path) -> Result<(), String> {
+        for (name, bytes) in &self.encoded {
+            if let Err(problem) = decode_strictly(bytes) {
+                let path = path_of(name, main).unwrap_or_default();
+                return Err(Problems::from(problem).render(&path.to_string_lossy(), bytes));
+            }
+        }
+        Ok(())
+    }
+
     /// The bytes of a file with this text.
     pub(super) fn bytes<'a>(&'a self, name: &str, text: &'a str) -> &'a [u8] {
         // A temporary option changes the text.
@@ -250,6 +262,7 @@ mod tests {
         let files = Files::read(&main).unwrap();
         let extras = Extras::read(&files, &main);
         assert_eq!(extras.bytes(MAIN, &files.main), b"# gr\xf6\xdfer\n");
+        assert!(extras.check_encoding(&main).unwrap_err().contains(":1:5: these bytes are not UTF-8"));
         assert_eq!(extras.bytes(MAIN, "# another text"), b"# another text");
         assert_eq!(extras.access["standin.d/db.toml"].mode, 0o640);
         assert!(!extras.access.contains_key(TOP), "the mode of any directory but Standin's own stays");

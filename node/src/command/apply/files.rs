@@ -19,8 +19,9 @@ const SUSPENDED: &str = "# suspended by `standin apply`: ";
 /// The name of the main file.
 pub(super) const MAIN: &str = "standin.toml";
 
+/// This is lossy, so that a damaged file on another host can still be shown and replaced.
 pub(super) fn text_of(bytes: &[u8]) -> String {
-    decode(bytes).trim_start_matches('\u{feff}').to_owned()
+    decode(bytes).into_owned()
 }
 
 /// `standin.toml`, and the files of `standin.d` by name.

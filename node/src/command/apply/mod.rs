@@ -195,6 +195,7 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     });
     let (path, extras, files) =
         given.unwrap_or_else(|| (own.config_file.clone(), own.extras.clone(), own.on_disk.clone()));
+    extras.check_encoding(&path).map_err(Failure::config)?;
     let extras = extras.in_directory_of(&own.extras);
     let files = files.without_temporary();
     let file = files.parse(&path).map_err(Failure::config)?;

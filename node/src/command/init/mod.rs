@@ -10,7 +10,6 @@ use std::path::Path;
 use nix::unistd::geteuid;
 use serde_json::json;
 use standin_cluster::summarise;
-use standin_core::text::decode;
 
 use self::commands::Commands;
 use self::draft::{Draft, Node};
@@ -117,7 +116,7 @@ fn read_key() -> Result<Vec<[u8; 32]>, String> {
         input.read_to_end(&mut bytes)
     };
     read.map_err(|error| format!("standard input: {error}"))?;
-    let secrets = key_file::parse(&decode(&bytes)).map_err(|what| format!("standard input, line {what}"))?;
+    let secrets = key_file::parse(&bytes).map_err(|what| format!("standard input, line {what}"))?;
     if secrets.is_empty() {
         return Err(format!(
             "standard input has no key (expected the first host's {}). If ssh or sudo has failed, leave out \

@@ -17,16 +17,11 @@ pub(super) fn how_to_add(main: &Source) -> String {
     }
 
     let path = shell_word(main.path.display());
-    // `sed` needs a first line in UTF-8, and would replace a link. A byte order mark is valid only at the very start.
+    // `sed` needs a first line, and would replace a link. A byte order mark is valid only at the very start.
     let sed = if main.path.is_symlink() { "sed -i --follow-symlinks" } else { "sed -i" };
     let add = match main.bytes[..] {
         [] => format!("echo '{KEY_LINE}' >>{path}"),
         [0xef, 0xbb, 0xbf, ..] => format!(r"{sed} -e '1s/^\xef\xbb\xbf//' -e '1i {KEY_LINE}' {path}"),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            format!(
-                r#"text=$(iconv -f UTF-16 -t UTF-8 {path}) && printf '%s\n' '{KEY_LINE}' "$text" >{path}"#
-            )
-        }
         _ => format!("{sed} '1i {KEY_LINE}' {path}"),
     };
     let argument = if main.path == instance::config_file() { String::new() } else { format!(" {path}") };
@@ -52,10 +47,7 @@ mod tests {
     #[test]
     fn the_first_command_of_the_error_adds_the_line() {
         let with_mark = format!("\u{feff}{KEYLESS}");
-        let utf_16: Vec<u8> = with_mark.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for (main, fragment) in
-            [(KEYLESS.as_bytes(), ""), (with_mark.as_bytes(), ""), (&utf_16, ""), (&[], KEYLESS)]
-        {
+        for (main, fragment) in [(KEYLESS.as_bytes(), ""), (with_mark.as_bytes(), ""), (&[], KEYLESS)] {
             let directory = tempfile::Builder::new().prefix("it's here").tempdir().unwrap();
             let path = directory.path().join("standin.toml");
             fs::write(&path, main).unwrap();

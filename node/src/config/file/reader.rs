@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use standin_core::text::{Piece, Problem, Problems, nearest};
+use standin_core::text::{Piece, Problem, Problems, decode_strictly, nearest};
 use standin_leases::lists::exceeded_limit;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
@@ -12,7 +12,7 @@ use toml::de::{DeTable, DeValue};
 use super::options::{self, Parsed, Section, Spec};
 use super::sources::{SIZE_MAX, Sources, how_to_create};
 use super::{CHECKS_MAX, ClusterFile, key_line, link_sections};
-use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of};
+use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note};
 use crate::config::words::{joined, quoted};
 
 /// Reads the file, and the files in the directory `standin.d` beside it.
@@ -51,9 +51,9 @@ pub(crate) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
 pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<ClusterFile, String> {
     let mut texts = Vec::new();
     for source in sources.all() {
-        texts.push(text_of(&source.bytes).map_err(|problem| source.render(&problem.into()))?);
+        texts.push(decode_strictly(&source.bytes).map_err(|problem| source.render(&problem.into()))?);
     }
-    let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, &**text)).collect();
+    let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, *text)).collect();
     parse_files(&files, key).map_err(|Refusal { problems, lacks_key }| {
         let note = stop_note(problems.iter().map(Problems::len).sum());
         let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
@@ -67,9 +67,6 @@ pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<Clus
         }
     })
 }
-
-/// The mark that some editors put before a text.
-const MARK: &str = "\u{feff}";
 
 /// Reads a file's text, which may lack `key-file`.
 ///
@@ -90,8 +87,7 @@ struct Refusal {
 /// Parses the main file and its fragments as one configuration.
 fn parse_files(files: &[(&Path, &str)], key: KeyLine) -> Result<ClusterFile, Refusal> {
     let (mut documents, mut torn) = (Vec::<Document<'_>>::new(), Vec::new());
-    for (_, text) in files {
-        let text = text.strip_prefix(MARK).unwrap_or(text);
+    for &(_, text) in files {
         let (table, errors) = DeTable::parse_recoverable(text);
         let lines_before = documents.last().map_or(0, |last| last.lines().end - 1);
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();

@@ -17,7 +17,7 @@ pub(crate) fn sections(texts: &[impl AsRef<str>], file: &ClusterFile) -> BTreeMa
     let mut parts = BTreeMap::<String, Vec<String>>::new();
     let mut tables = BTreeMap::<String, Options>::new();
     for text in texts {
-        let (table, _) = DeTable::parse_recoverable(text.as_ref().trim_start_matches('\u{feff}'));
+        let (table, _) = DeTable::parse_recoverable(text.as_ref());
         for (name, value) in options(table.get_ref(), |value| value) {
             match (name.as_str(), value.as_table()) {
                 ("check", _) if value.is_array() => {

@@ -1,6 +1,5 @@
 //! The files of a configuration: `standin.toml`, then the fragments in the directory `standin.d` beside it.
 
-use std::borrow::Cow;
 use std::fs;
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
@@ -8,12 +7,11 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
-use standin_core::text::Problems;
+use standin_core::text::{Problems, decode_strictly};
 
 use super::ClusterFile;
 use super::key_line::KEY_LINE;
 use super::reader::parse_sources;
-use crate::config::toml_value::text_of;
 use crate::os::instance;
 use crate::os::launcher::Files;
 use crate::runtime::jobs::files::read_now;
@@ -49,9 +47,7 @@ pub(crate) fn is_unconfigured(path: &Path) -> bool {
 /// Whether a file has only comments, blank lines, and the template's `key-file`.
 pub(crate) fn sets_nothing(bytes: &[u8]) -> bool {
     let is_blank = |line: &str| line.is_empty() || line.starts_with('#') || line == KEY_LINE;
-    text_of(bytes).is_ok_and(|text| {
-        text.trim_start_matches('\u{feff}').split(['\r', '\n']).map(str::trim).all(is_blank)
-    })
+    decode_strictly(bytes).is_ok_and(|text| text.split(['\r', '\n']).map(str::trim).all(is_blank))
 }
 
 /// One file as it was read.
@@ -133,8 +129,8 @@ impl Sources {
     }
 
     /// The texts of files that have been parsed.
-    pub(crate) fn texts(&self) -> Vec<Cow<'_, str>> {
-        self.all().map(|source| text_of(&source.bytes).unwrap_or_default()).collect()
+    pub(crate) fn texts(&self) -> Vec<&str> {
+        self.all().map(|source| decode_strictly(&source.bytes).unwrap_or_default()).collect()
     }
 
     /// Replaces the copy in the run directory, which can be read like any configuration. Blocks.

@@ -226,14 +226,24 @@ fn a_file_is_read_as_it_was_saved_and_a_missing_one_is_told() {
     let path = folder.path().join("standin.toml");
     assert!(read(&path).unwrap_err().contains("`standind --template` prints a template"));
     let plain = format!("key-file = '/key'\n{SMALL}");
-    let text = plain.replace(" = ", "\u{a0}=\u{a0}") + "[commands]\naddress-up = \"echo '\u{a0}'\"\n";
-    let utf_16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for bytes in [text.into_bytes(), utf_16] {
+    let text = format!("\u{feff}{plain}[commands]\naddress-up = \"echo '\u{a0}\u{fffd}'\"\n");
+    std::fs::write(&path, text).unwrap();
+    let file = read(&path).unwrap();
+    assert_eq!(file.commands.address_up.as_deref(), Some("echo '\u{a0}\u{fffd}'"));
+    assert_eq!(file.addresses, reads(&plain).unwrap().addresses);
+}
+
+#[test]
+fn a_file_that_cannot_be_read_gets_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("standin.toml");
+    let plain = format!("key-file = '/key'\n{SMALL}");
+    let utf_16 = format!("\u{feff}{plain}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let no_break = plain.replace(" = ", "\u{a0}=\u{a0}").into_bytes();
+    for (bytes, cause) in [(utf_16, ":1:1: these bytes are not UTF-8"), (no_break, "a no-break space")] {
         std::fs::write(&path, bytes).unwrap();
-        let file = read(&path).unwrap();
-        // What stands in quotes is a user's own.
-        assert_eq!(file.commands.address_up.as_deref(), Some("echo '\u{a0}'"));
-        assert_eq!(file.addresses, reads(&plain).unwrap().addresses);
+        let error = read(&path).unwrap_err();
+        assert!(error.contains(cause), "{error}");
     }
 }
 

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use standin_core::text::{Problem, Problems, decode};
+use standin_core::text::{Problem, Problems, decode, decode_strictly};
 use standin_gossip::Config;
 use standin_gossip::config::{BUS_ABOVE, PORT, Role, TlsPort};
 use standin_gossip::data_nodes::DataNodes;
@@ -15,9 +15,7 @@ use toml::de::{DeTable, DeValue};
 
 use super::options::{self, ParsedOptions, ParsedTlsOptions};
 use super::tls::{self, AUTHORITY, Auth, CERTIFICATE, Files, KEY};
-use crate::config::toml_value::{
-    self, PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note, text_of,
-};
+use crate::config::toml_value::{self, PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note};
 use crate::config::words::{joined, quoted};
 use crate::runtime::metrics::ListenAddress;
 
@@ -65,15 +63,15 @@ pub(crate) fn read_all(file: &Path) -> Result<(Settings, DataNodes), String> {
         Some(folder) if !folder.as_os_str().is_empty() => folder,
         _ => Path::new("."),
     };
-    let text = match text_of(&bytes) {
+    let text = match decode_strictly(&bytes) {
         Ok(text) => text,
         Err(problem) => return Err(Problems::from(problem).render(&shown, masked(&decode(&bytes)))),
     };
     // As a service it may not write beside its file. systemd's folders are absolute.
     let dir = std::env::var("STATE_DIRECTORY").unwrap_or_default();
     let dir = dir.split(':').next().unwrap_or_default();
-    parse_with(&text, folder, dir.into())
-        .map_err(|problems| problems.render(&shown, masked(&text)) + stop_note(problems.len()))
+    parse_with(text, folder, dir.into())
+        .map_err(|problems| problems.render(&shown, masked(text)) + stop_note(problems.len()))
 }
 
 /// Reads a file's text; its folder is what relative names are below.

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use ring::rand::{SecureRandom as _, SystemRandom};
-use standin_core::text::decode;
+use standin_core::text::decode_strictly;
 
 use super::{KEYS_MAX, Key};
 use crate::os::atomic_file::{self, Durability};
@@ -70,19 +70,20 @@ pub(crate) fn secrets(path: &Path) -> Result<Vec<[u8; 32]>, String> {
     if bytes.len() as u64 > SIZE_MAX {
         return Err(format!("{shown}: it is too large for a key ({EXPECTED})"));
     }
-    parse(&decode(&bytes)).map_err(|what| format!("{shown}:{what}"))
+    parse(&bytes).map_err(|what| format!("{shown}:{what}"))
 }
 
 /// The secrets of a file even if it has a wrong mode or owner; none if it is missing or invalid.
 pub(crate) fn secrets_of_any_mode(path: &Path) -> Vec<[u8; 32]> {
     let bytes = if path.is_file() { read_now(path).unwrap_or_default() } else { Vec::new() };
-    parse(&decode(&bytes)).unwrap_or_default()
+    parse(&bytes).unwrap_or_default()
 }
 
-/// The secrets in a text. Empty lines, and lines that begin with `#`, are no keys.
-pub(crate) fn parse(text: &str) -> Result<Vec<[u8; 32]>, String> {
+/// The secrets in a file's bytes. Empty lines, and lines that begin with `#`, are no keys.
+pub(crate) fn parse(bytes: impl AsRef<[u8]>) -> Result<Vec<[u8; 32]>, String> {
+    let text = decode_strictly(bytes.as_ref()).map_err(|problem| problem.to_string())?;
     let mut all: Vec<[u8; 32]> = Vec::new();
-    for (at, line) in text.trim_start_matches('\u{feff}').lines().enumerate() {
+    for (at, line) in text.lines().enumerate() {
         let line = line.trim();
         if line.is_empty() || line.starts_with('#') {
             continue;

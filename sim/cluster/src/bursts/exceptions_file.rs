@@ -12,7 +12,7 @@ use crate::oracle::Harm;
 
 /// An error begins with the number of its line.
 pub(super) fn parse(text: &'static str) -> Result<Vec<Entry>, String> {
-    let all = (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim));
+    let all = (1..).zip(text.trim_prefix('\u{feff}').lines().map(str::trim));
     let rest = Vec::from_iter(all.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')));
     let mut lines = Lines { rest: rest.into_iter().peekable(), number: 0 };
     let mut entries = Vec::new();

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use standin_base::text::decode;
+use standin_base::text::decode_strictly;
 
 use super::assumptions::Assumptions;
 use super::burst_results::{self, BurstResult};
@@ -44,7 +44,8 @@ pub(super) fn run(program: Program<'_>, args: &Merge) -> Result<u8, Refusal> {
     let mut texts = Vec::new();
     for file in &args.files {
         let text = fs::read(file).map_err(|why| Refusal::file(file, &why.to_string()))?;
-        texts.push((file.display().to_string(), decode(&text).as_bytes().to_vec()));
+        let text = decode_strictly(&text).map_err(|problem| Refusal::file(file, &problem.to_string()))?;
+        texts.push((file.display().to_string(), text.as_bytes().to_vec()));
     }
     let paint = Paint::stdout();
     if common_series(&texts)? != RunKind::Seeds {

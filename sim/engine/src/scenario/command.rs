@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, Read as _, Write};
 use std::path::{Path, PathBuf};
 
-use standin_base::text::{Piece, Problems, decode};
+use standin_base::text::{Piece, Problems, decode_strictly};
 
 pub use super::files::{FOLDER, scenarios};
 use super::json::tell;
@@ -261,7 +261,9 @@ fn read(file: &Path) -> Result<String, (u8, String)> {
     fs::File::open(file)
         .and_then(|open| open.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes))
         .map_err(|why| (REFUSED, format!("{}: {why}\n", file.display())))?;
-    Ok(decode(&bytes).into_owned())
+    let text =
+        decode_strictly(&bytes).map_err(|problem| (REFUSED, format!("{}:{problem}\n", file.display())))?;
+    Ok(text.to_owned())
 }
 
 #[cfg(test)]

@@ -204,7 +204,7 @@ fn stored(scenario: &Path) -> io::Result<Option<(String, String)>> {
         Err(why) => return Err(why),
     };
     let text = String::from_utf8_lossy(&bytes).replace("\r\n", "\n");
-    let text = text.trim_start_matches('\u{feff}').trim_end_matches('\n');
+    let text = text.trim_prefix('\u{feff}').trim_end_matches('\n');
     if text.is_empty() {
         return Ok(None);
     }

@@ -5,7 +5,7 @@ use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use standin_core::text::{Problems, decode, parse_duration};
+use standin_core::text::{Problems, decode_strictly, parse_duration};
 use standin_core::time::Duration;
 use standin_sim::kit::Kit;
 use standin_sim::outcome::{Outcome, Verdict};
@@ -72,20 +72,20 @@ fn time(text: &str) -> Result<Duration, String> {
 /// Does what `rehearse` was asked for.
 pub(crate) fn run(args: &Rehearse) -> Result<u8, Refusal> {
     let bytes = crate::read_input(&args.file).map_err(|why| Refusal::file(&args.file, &why.to_string()))?;
-    let text = decode(&bytes);
+    let text = decode_strictly(&bytes).map_err(|problem| Refusal::file(&args.file, &problem.to_string()))?;
     if args.file.extension().is_some_and(|extension| extension == "toml") {
         let why =
             format!("expected a scenario; for a standin.toml run `standin rehearse {}`", args.file.display());
         return Err(Refusal::file(&args.file, &why));
     }
-    if protocol(&text) == Some(ClusterKit::NAME) {
+    if protocol(text) == Some(ClusterKit::NAME) {
         let search =
             |rehearsal: &_, budget: &_| Deep::search(rehearsal, args.workers(), !args.no_advice, budget);
-        run_on::<ClusterKit>(&text, args, args.deep.then_some(Pairs { budget: Budget::new, search: &search }))
+        run_on::<ClusterKit>(text, args, args.deep.then_some(Pairs { budget: Budget::new, search: &search }))
     } else if args.deep {
         Err(Refusal::usage("--deep needs a standin.toml cluster, but this one is CTDB's".to_owned()))
     } else {
-        run_on::<CtdbKit>(&text, args, None)
+        run_on::<CtdbKit>(text, args, None)
     }
 }
 

@@ -88,9 +88,9 @@ impl Source<'_> {
             return Err(format!("{shown}: too many files are included (expected at most {FILES_MAX})"));
         }
         let bytes = read_now(path).map_err(|error| format!("{shown}: {error}"))?;
-        let text = decode(&bytes).replace('\u{a0}', " ");
+        let text = decode(&bytes);
         if text.contains('\0') {
-            return Err(format!("{shown}: this is not a text file"));
+            return Err(format!("{shown}: this is not a text file (expected UTF-8, not UTF-16)"));
         }
         let file = self.notes.file(path);
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();

@@ -182,7 +182,7 @@ fn a_file_that_is_missing_or_no_text_is_told() {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, b"port = 1\nrole = \"\xff\"\n").unwrap();
     let told = read(file.path()).unwrap_err();
-    assert!(told.contains(":2:9: these bytes are not valid text"), "{told}");
+    assert!(told.contains(":2:9: these bytes are not UTF-8"), "{told}");
 }
 
 #[test]
