@@ -1,5 +1,9 @@
 //! Fits text and tables into the terminal's width, or into 100 columns for a pipe.
 
+use textwrap::core::{Word, display_width};
+use textwrap::wrap_algorithms::wrap_first_fit;
+use textwrap::{Options, WordSplitter, WrapAlgorithm};
+
 use super::terminal;
 
 const PIPE_COLUMNS: usize = 100;
@@ -28,39 +32,53 @@ fn columns() -> usize {
 
 /// The same for another width.
 pub(super) fn within(text: &str, columns: usize, indent: usize, at: Break) -> Vec<String> {
-    let text = text.replace(char::is_control, " ");
-    let (mut lines, mut rest, mut margin) = (Vec::new(), text.trim_end(), 0);
+    let algorithm = match at {
+        Break::Word => WrapAlgorithm::Custom(|words, widths| break_lines(words, widths, Break::Word)),
+        Break::Clause => WrapAlgorithm::Custom(|words, widths| break_lines(words, widths, Break::Clause)),
+    };
+    let margin = " ".repeat(indent);
+    let options = Options::new(columns)
+        .subsequent_indent(&margin)
+        .word_splitter(WordSplitter::NoHyphenation)
+        .wrap_algorithm(algorithm);
+    textwrap::wrap(printable(text).trim_end(), options).into_iter().map(String::from).collect()
+}
+
+/// Fills each line, and then shortens it to its preferred end.
+fn break_lines<'a, 'b>(mut words: &'b [Word<'a>], widths: &[usize], at: Break) -> Vec<&'b [Word<'a>]> {
+    let mut lines = Vec::new();
     loop {
-        let (line, after) = rest.split_at(line_end(rest, columns - margin, at));
-        lines.push(format!("{:margin$}{}", "", line.trim_end()));
-        (rest, margin) = (after.trim_start(), indent);
-        if rest.is_empty() {
+        let room = widths[lines.len().min(widths.len() - 1)];
+        let fitting = wrap_first_fit(words, &[room as f64])[0];
+        if fitting.len() == words.len() {
+            lines.push(words);
             return lines;
         }
+
+        let (line, rest) = words.split_at(preferred_end(fitting, at));
+        lines.push(line);
+        words = rest;
     }
 }
 
-/// The length in bytes of the first line.
-fn line_end(text: &str, room: usize, at: Break) -> usize {
-    let (mut clause, mut word, mut space, mut is_quoted, mut used) = (None, None, None, false, 0);
-    for (index, letter) in text.char_indices() {
-        is_quoted ^= letter == '`';
-        if letter == ' ' && index > 0 {
-            space = Some(index);
-            if !is_quoted {
-                word = space;
-                if at == Break::Clause && used >= CLAUSE_MIN && text[..index].ends_with([':', ';', '.', ','])
-                {
-                    clause = space;
-                }
+/// How many of the words that fit should stay on the line.
+fn preferred_end(fitting: &[Word<'_>], at: Break) -> usize {
+    let mut clause_end = None;
+    let mut word_end = None;
+    let mut backticks = 0;
+    let mut used = 0;
+    for (word, count) in fitting.iter().zip(1..) {
+        backticks += word.matches('`').count();
+        used += word.width;
+        if backticks.is_multiple_of(2) && !word.is_empty() {
+            word_end = Some(count);
+            if at == Break::Clause && used >= CLAUSE_MIN && word.ends_with([':', ';', '.', ',']) {
+                clause_end = Some(count);
             }
         }
-        used += letter_width(letter);
-        if used > room {
-            return clause.or(word).or(space).unwrap_or(index);
-        }
+        used += word.whitespace.len();
     }
-    text.len()
+    clause_end.or(word_end).unwrap_or(fitting.len())
 }
 
 /// A table whose first row has the titles. Its last two columns may be long, and continue on further lines.
@@ -105,9 +123,9 @@ fn table_within<const N: usize>(
         if !lifts_remarks || remark.is_empty() || width(text) <= room || room < starts[N - 2] + 20 {
             return within(&line, columns, indent, Break::Clause);
         }
-        let (first, rest) = text.split_at(line_end(text, room, Break::Word));
-        let first = first.replace(char::is_control, " ");
-        let first = format!("{first}{}{remark}", " ".repeat(room + 2 - width(&first)));
+        let text = printable(text);
+        let (first, rest) = text.split_at(within(&text, room, 0, Break::Word)[0].len());
+        let first = format!("{first}{}{remark}", " ".repeat((room + 2).saturating_sub(width(first))));
         let rest = within(&format!("{:indent$}{}", "", rest.trim_start()), columns, indent, Break::Word);
         [first].into_iter().chain(rest).collect()
     };
@@ -122,12 +140,11 @@ fn labelled(titles: &[String], row: &[String], columns: usize) -> Vec<String> {
 }
 
 fn width(text: &str) -> usize {
-    text.chars().map(letter_width).sum()
+    display_width(&printable(text))
 }
 
-/// An upper bound: the double-width characters begin at U+1100.
-fn letter_width(letter: char) -> usize {
-    1 + usize::from(letter >= '\u{1100}' && letter != '…')
+fn printable(text: &str) -> String {
+    text.replace(char::is_control, " ")
 }
 
 #[cfg(test)]

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use textwrap::{Options, WordSplitter};
+
 use super::notes::{Notes, Place};
 
 const WIDTH: usize = 100;
@@ -55,14 +57,10 @@ impl Comments {
 }
 
 fn wrapped(text: &str) -> String {
-    let (mut all, mut length) = ("#".to_owned(), 1);
-    for word in text.replace(char::is_control, "?").split(' ') {
-        if length > 1 && length + word.len() >= WIDTH {
-            all += "\n#  ";
-            length = 3;
-        }
-        all.extend([" ", word]);
-        length += word.len() + 1;
-    }
-    all + "\n"
+    let options = Options::new(WIDTH)
+        .initial_indent("# ")
+        .subsequent_indent("#   ")
+        .word_splitter(WordSplitter::NoHyphenation)
+        .break_words(false);
+    textwrap::fill(&text.replace(char::is_control, "?"), options) + "\n"
 }

@@ -6,6 +6,8 @@ use std::io::{self, IsTerminal};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use standin_base::time::Duration;
+use textwrap::core::Word;
+use textwrap::wrap_algorithms::wrap_first_fit;
 
 use crate::campaign::{Addresses, Percentiles, Worst};
 use crate::check::SOMETIMES;
@@ -276,16 +278,20 @@ pub(super) fn paragraph(text: &str) -> String {
     wrapped(&text.split_whitespace().collect::<Vec<_>>())
 }
 
-/// Words wrapped at 90 columns.
+/// Words in indented lines. A word that has spaces stays on one line.
 pub fn wrapped(words: &[&str]) -> String {
-    let (mut text, mut line) = (String::new(), String::from(" "));
-    for word in words {
-        if line.len() + word.len() > 90 {
-            text += &(std::mem::replace(&mut line, String::from(" ")) + "\n");
-        }
-        line += &format!(" {word}");
+    const ROOM: f64 = 89.0;
+    if words.is_empty() {
+        return String::new();
     }
-    if words.is_empty() { text } else { text + &line + "\n" }
+
+    let words: Vec<_> = words.iter().map(|word| Word { whitespace: " ", ..Word::from(word) }).collect();
+    let mut text = String::new();
+    for line in wrap_first_fit(&words, &[ROOM]) {
+        let line: Vec<_> = line.iter().map(|word| word.word).collect();
+        text += &format!("  {}\n", line.join(" "));
+    }
+    text
 }
 
 #[cfg(test)]
