@@ -20,8 +20,9 @@ pub(crate) fn counted(count: usize, one: &str, several: &str) -> String {
 }
 
 /// A word that a shell reads as this text.
+///
+/// # Panics
+/// If it has a zero byte. Paths and arguments have none, and an imported string ends before the first.
 pub(crate) fn shell_word(word: impl Display) -> String {
-    let word = word.to_string();
-    let is_plain = word.chars().all(|letter| letter.is_alphanumeric() || "/._-+=".contains(letter));
-    if is_plain { word } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    shlex::try_quote(&word.to_string()).expect("the word has no zero byte").into_owned()
 }

@@ -12,7 +12,7 @@ use standin_ctdb::files::{ctdb_conf, home_nodes, nodes::Nodes, tunables};
 
 use super::draft::{Draft, Section, duration, interfaces, list, name, quoted};
 use super::notes::{Kind, Notes, Place, quoted as shown};
-use super::probe::word;
+use crate::config::words::shell_word;
 use crate::runtime::jobs::files::{parsed, parsed_if_there, read_if_there, tunables_files};
 use crate::runtime::jobs::scripts::is_enabled;
 
@@ -180,7 +180,7 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
         notes.add(Kind::Different, place, what);
         // The folder may be a copy of a host's.
         let there = format!("/etc/ctdb/events/legacy/{script}.script");
-        let command = format!("CTDB_BASE=/etc/ctdb {} monitor", word(&there));
+        let command = format!("CTDB_BASE=/etc/ctdb {} monitor", shell_word(&there));
         checks.push(
             Section::new("[[check]]", place)
                 .required("name", quoted(&name(&script, taken)))

@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use standin_core::time::Duration;
 
 use super::draft::{Section, list, quoted};
-use crate::config::words::joined;
+use crate::config::words::{joined, shell_word};
 
 /// A `[[check]]` section.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -124,24 +124,28 @@ impl Probe {
     /// The same test as a line for the shell.
     pub(super) fn shell_line(&self) -> String {
         match self {
-            Self::Program(words) => joined(words.iter().map(|one| word(one)), " "),
+            Self::Program(words) => joined(words.iter().map(shell_word), " "),
             Self::Shell(line) => line.clone(),
-            Self::Process(name) => format!("pgrep -x {}", word(&literal_pattern(name))),
+            Self::Process(name) => format!("pgrep -x {}", shell_word(literal_pattern(name))),
             Self::Tcp(server) => format!("bash -c '</dev/tcp/{}/{}'", server.ip(), server.port()),
             Self::Http { url, host, statuses } => {
-                let host = host.as_ref().map_or(String::new(), |host| format!(" -H Host:{}", word(host)));
+                let host =
+                    host.as_ref().map_or(String::new(), |host| format!(" -H Host:{}", shell_word(host)));
                 let codes = if statuses.is_empty() {
                     "2..".to_owned()
                 } else {
                     joined(statuses.iter().map(u16::to_string), "|")
                 };
-                format!("curl -gks -o /dev/null -w '%{{http_code}}'{host} {} | grep -qE '{codes}'", word(url))
+                format!(
+                    "curl -gks -o /dev/null -w '%{{http_code}}'{host} {} | grep -qE '{codes}'",
+                    shell_word(url)
+                )
             }
             Self::File { path, least, most } => {
                 let least = least.map(|least| format!("int(n) < {least}"));
                 let outside =
                     joined(least.into_iter().chain(most.map(|most| format!("int(n) > {most}"))), " || ");
-                format!("awk 'BEGIN {{ getline n < ARGV[1]; exit ({outside}) }}' {}", word(path))
+                format!("awk 'BEGIN {{ getline n < ARGV[1]; exit ({outside}) }}' {}", shell_word(path))
             }
         }
     }
@@ -158,13 +162,4 @@ pub(super) fn literal_pattern(text: &str) -> String {
     let escape =
         |letter: char| r"\.[]()*+?{}|^$".contains(letter).then_some('\\').into_iter().chain([letter]);
     text.chars().flat_map(escape).collect()
-}
-
-/// A word for the shell, in quotes if it needs them.
-pub(crate) fn word(text: &str) -> String {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || "_-./:=@%+,".contains(letter);
-    if !text.is_empty() && text.chars().all(plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 
 use super::{COLUMNS, Init};
-use crate::command::import::probe::word;
+use crate::config::words::shell_word;
 use crate::os::instance;
 
 /// What is left of a line after the indentation of the whole command, and ` &&` at its end.
@@ -29,7 +29,7 @@ impl Commands {
         let uses_sudo = std::env::var_os("SUDO_USER").is_some_and(|user| !user.is_empty() && user != "root");
         let sudo = if uses_sudo { "sudo " } else { "" };
 
-        let login = word(&format!("root@{own}"));
+        let login = shell_word(format!("root@{own}"));
         let fetch = folded(format!("ssh {login}"), [format!("cat {}", instance::KEY)]);
         let flags = [
             flag("--nodes", &arguments.nodes),
@@ -50,9 +50,12 @@ impl Commands {
 
 /// A flag with its values, repeated for each if they do not fit on one line.
 fn flag(name: &str, values: &[impl ToString]) -> Vec<String> {
-    let with =
-        |value: &String| format!("{name}{}{}", if value.starts_with('-') { '=' } else { ' ' }, word(value));
-    let values: Vec<_> = values.iter().map(ToString::to_string).collect();
+    let values: Vec<_> = values.iter().map(|value| shell_word(value.to_string())).collect();
+    // A leading hyphen would start another flag, also behind a quote.
+    let with = |value: &String| {
+        let separator = if value.trim_start_matches(['\'', '"']).starts_with('-') { '=' } else { ' ' };
+        format!("{name}{separator}{value}")
+    };
     let together = with(&values.join(","));
     if values.len() > 1 && together.len() + 4 <= ROOM {
         vec![together]

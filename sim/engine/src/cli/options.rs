@@ -371,10 +371,5 @@ fn sparse_families<K: Kit>() -> impl Iterator<Item = &'static str> {
 
 /// A word as a shell takes it.
 pub(super) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "_-+=.,:/@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
+    shlex::try_quote(word).expect("arguments and paths have no zero byte").into_owned()
 }

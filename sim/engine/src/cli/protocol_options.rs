@@ -56,7 +56,7 @@ impl fmt::Display for ProtocolOption<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::File { flag, .. } => f.write_str(flag),
-            Self::Setting { name, value } => write!(f, "--set {}", quoted(&format!("{name}={value}"))),
+            Self::Setting { name, value } => write!(f, "--set {}={}", quoted(name), quoted(value)),
             Self::Tuned => f.write_str("--tuned"),
             Self::Plant(name) => write!(f, "--plant {name}"),
             Self::Family(name) => write!(f, "--faults {name}"),

@@ -183,8 +183,8 @@ fn the_run_again_command_repeats_every_option() {
                  --check-determinism --trace";
     assert_eq!(
         sim(given).again(PROGRAM, 7),
-        "cargo xtask sim --seed 7 --nodes 5 --set A=1 --set B= --plant panics --hours 0.5 \
-         --faults power,hang --trace --check-determinism"
+        "cargo xtask sim --seed 7 --nodes 5 --set 'A=1' --set 'B=' --plant panics --hours 0.5 \
+         --faults 'power,hang' --trace --check-determinism"
     );
     let traced = "--trace inputs --trace-from 5.500000 --only n1,n2 --hide tick";
     assert_eq!(
@@ -197,7 +197,7 @@ fn the_run_again_command_repeats_every_option() {
     );
     let mut args = sim("--seed 1");
     args.settings.push(("Name".into(), "it's".into()));
-    assert!(args.again(PROGRAM, 1).ends_with(r"--set 'Name=it'\''s'"), "{}", args.again(PROGRAM, 1));
+    assert!(args.again(PROGRAM, 1).ends_with(r#"--set "Name=it's""#), "{}", args.again(PROGRAM, 1));
 }
 
 #[test]

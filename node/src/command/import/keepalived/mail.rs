@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 
 use super::super::notes::{Kind, Notes};
-use super::super::probe::word;
 use super::super::{ExtraFile, Options};
 use super::blocks::Statement;
 use super::host::Host;
-use crate::config::words::joined;
+use crate::config::words::{joined, shell_word};
 
 const KEYWORDS: [&str; 4] = ["notification_email", "smtp_server", "smtp_alert", "smtp_alert_vrrp"];
 
 /// `notify.conf`, if any host sends mail when an instance or a sync group changes its state.
 pub(in super::super) fn settings(hosts: &[Host], options: Options, notes: &mut Notes) -> Option<ExtraFile> {
     let recipients: BTreeSet<_> = hosts.iter().flat_map(recipients_of).collect();
-    let line = format!("MAIL_TO={}", word(&joined(&recipients, ", ").replace(char::is_control, "?")));
+    let line = format!("MAIL_TO={}", shell_word(joined(&recipients, ", ").replace(char::is_control, "?")));
     let (kind, what) = if recipients.is_empty() {
         let what = "keepalived sends no mail about addresses unless it has `smtp_alert`, `smtp_server` and a recipient";
         (Kind::Needless, what.to_owned())

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use standin_cluster::HookConfig;
 
 use super::super::notes::{Notes, Place};
-use super::super::probe::word;
 use super::blocks::Statement;
 use super::scripts::Defaults;
+use crate::config::words::shell_word;
 
 /// Standin's states have the same names as keepalived's.
 pub(in super::super) const STATES: [&str; 4] = HookConfig::STATES;
@@ -47,7 +47,7 @@ pub(super) fn notify(block: &Statement, defaults: &Defaults, notes: &mut Notes) 
         }
         for state in STATES {
             let (kind, priority) = if is_group { ("GROUP", "0") } else { ("INSTANCE", "$priority") };
-            let line = format!("{line} {kind} {} {state} {priority}", word(block.first()));
+            let line = format!("{line} {kind} {} {state} {priority}", shell_word(block.first()));
             general.push(Notify { place, state, line, takes_priority: !is_group });
         }
     }

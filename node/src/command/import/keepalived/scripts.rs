@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use nix::unistd::User;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
-use super::super::probe::{Probe, word};
+use super::super::probe::Probe;
 use super::blocks::Statement;
 use super::escapes::Word;
 use crate::checks::unsafe_files::{Caller, Executables, trusted_by_daemon};
+use crate::config::words::shell_word;
 
 /// keepalived runs scripts as this user if it exists and the file names no other.
 const DEFAULT_USER: &str = "keepalived_script";
@@ -71,8 +72,8 @@ impl Defaults {
         };
         let (name, group) =
             user.split_once(':').map_or((user.as_str(), None), |(name, group)| (name, Some(group)));
-        let group = group.map_or(String::new(), |group| format!(" -g {}", word(group)));
-        let runuser = format!("runuser -u {}{group} --", word(name));
+        let group = group.map_or(String::new(), |group| format!(" -g {}", shell_word(group)));
+        let runuser = format!("runuser -u {}{group} --", shell_word(name));
         Some(if let Probe::Shell(text) = &probe {
             in_shell(&format!("{runuser} sh"), text)
         } else {
@@ -84,9 +85,9 @@ impl Defaults {
 /// A command that has `shell` run `text`. Text that searches for processes stays off the command line, or it would find itself.
 fn in_shell(shell: &str, text: &str) -> String {
     if text.split(|c: char| !c.is_alphanumeric()).any(|word| ["pgrep", "pkill", "ps"].contains(&word)) {
-        format!("SCRIPT={} {shell} -c 'eval \"$SCRIPT\"'", word(text))
+        format!("SCRIPT={} {shell} -c 'eval \"$SCRIPT\"'", shell_word(text))
     } else {
-        format!("{shell} -c {}", word(text))
+        format!("{shell} -c {}", shell_word(text))
     }
 }
 

@@ -3,11 +3,12 @@
 use standin_core::time::Duration;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
-use super::super::probe::{Check, Probe, literal_pattern, word};
+use super::super::probe::{Check, Probe, literal_pattern};
 use super::blocks::Statement;
 use super::scripts::{self, Defaults};
 use super::values::{number, seconds};
 use crate::checks::unsafe_files::Caller;
+use crate::config::words::shell_word;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// How often files and links are read. keepalived is notified of their changes.
@@ -172,7 +173,10 @@ fn process(block: &Statement, notes: &mut Notes) -> Option<Check> {
         (pattern, ..) => {
             let (flag, pattern) = pattern.map_or(("-x", literal_pattern(&short)), |pattern| ("-f", pattern));
             let most = most.map_or(String::new(), |most| format!(" && test \"$n\" -le {most}"));
-            Probe::Shell(format!("n=$(pgrep -c {flag} {}); test \"$n\" -ge {least}{most}", word(&pattern)))
+            Probe::Shell(format!(
+                "n=$(pgrep -c {flag} {}); test \"$n\" -ge {least}{most}",
+                shell_word(&pattern)
+            ))
         }
     };
     let is_watched = matches!(probe, Probe::Process(_));
@@ -216,7 +220,7 @@ fn file(name: &str, path: &str, least: Option<i64>) -> Check {
 /// `init_file [VALUE] [overwrite]`.
 fn init_file(line: &Statement, path: &str) -> String {
     let (path, value) =
-        (word(path), line.words.iter().find_map(|word| word.parse::<i32>().ok()).unwrap_or(0));
+        (shell_word(path), line.words.iter().find_map(|word| word.parse::<i32>().ok()).unwrap_or(0));
     let overwrites = line.words.iter().any(|word| word == "overwrite");
     if overwrites {
         format!("echo {value} >{path}")
