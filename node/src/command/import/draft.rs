@@ -1,10 +1,11 @@
 //! The new `standin.toml`, option by option. Each is tried with the reader that `standin check` uses: what that refuses is
 //! told and left out, so that the file is always accepted.
 
-use std::fmt::{Display, Write as _};
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
+use toml_writer::{ToTomlKey as _, ToTomlValue as _, TomlKeyBuilder};
 
 use super::comments::Comments;
 use super::notes::{Kind, Notes, Place, quoted as shown};
@@ -133,30 +134,7 @@ fn refused(text: &str) -> Option<String> {
 
 /// A text in quotes.
 pub(crate) fn quoted(text: &str) -> String {
-    if text.contains(['"', '\\']) && !text.contains(|letter: char| letter == '\'' || letter.is_control()) {
-        return format!("'{text}'");
-    }
-    // Several lines are easier to read as such.
-    let lines = text.contains('\n') && !text.contains("'''") && !text.contains(is_odd);
-    if lines {
-        return format!("'''\n{text}'''");
-    }
-    let mut quoted = String::from("\"");
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => quoted.extend(['\\', letter]),
-            '\n' => quoted += "\\n",
-            _ if letter.is_control() => {
-                let _ = write!(quoted, "\\u{:04X}", u32::from(letter));
-            }
-            _ => quoted.push(letter),
-        }
-    }
-    quoted + "\""
-}
-
-fn is_odd(letter: char) -> bool {
-    letter.is_control() && letter != '\n' && letter != '\t'
+    text.to_toml_value()
 }
 
 /// A list of texts.
@@ -166,7 +144,10 @@ pub(super) fn list(texts: &[impl ToString]) -> String {
 
 /// An inline table; none if it is empty.
 pub(super) fn table(entries: &[(impl ToString, impl Display)]) -> Option<String> {
-    let entry = |(key, value): &(_, _)| format!("{} = {value}", quoted(&ToString::to_string(key)));
+    let entry = |(key, value): &(_, _)| {
+        let key = ToString::to_string(key);
+        format!("{} = {value}", TomlKeyBuilder::new(&key).as_basic().to_toml_key())
+    };
     (!entries.is_empty()).then(|| format!("{{ {} }}", joined(entries.iter().map(entry), ", ")))
 }
 

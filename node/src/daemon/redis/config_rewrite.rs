@@ -16,6 +16,7 @@ use std::time::Duration;
 use nix::errno::Errno;
 use tokio::sync::Mutex;
 use toml::de::DeTable;
+use toml_writer::{ToTomlValue as _, TomlStringBuilder};
 
 use super::options::{self, Spec};
 use super::settings;
@@ -184,15 +185,17 @@ fn toml(choice: &Spec, value: &str) -> String {
         },
         ("repl-ping-period", _) => format!("\"{value}s\""),
         ("preferred-endpoint", "unknown-endpoint") => "\"unknown\"".into(),
-        // JSON's escapes are TOML's too.
-        ("announce-hostname" | "availability-zone" | "requirepass", _) => {
-            serde_json::json!(value).to_string()
-        }
+        ("announce-hostname" | "availability-zone" | "requirepass", _) => quoted(value),
         (_, "yes") => "true".into(),
         (_, "no") => "false".into(),
         _ if value.bytes().all(|byte| byte.is_ascii_digit()) => value.into(),
-        _ => format!("\"{value}\""),
+        _ => quoted(value),
     }
+}
+
+/// A string on one line, because errors mask a password line by line.
+fn quoted(text: &str) -> String {
+    TomlStringBuilder::new(text).as_basic().to_toml_value()
 }
 
 #[cfg(test)]

@@ -141,7 +141,7 @@ fn tracked_processes_match_their_arguments() {
         let command = toml.lines().find_map(|line| line.strip_prefix("command = ")).unwrap();
         let line = match command.strip_prefix('[') {
             Some(words) => words.trim_end_matches(']').replace(", ", " "),
-            None => serde_json::from_str(command).unwrap(),
+            None => toml::de::DeValue::parse(command).unwrap().get_ref().as_str().unwrap().to_owned(),
         };
         Command::new("sh").args(["-c", &line]).output().unwrap().status.success()
     };

@@ -4,6 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use toml_writer::ToTomlValue as _;
+
 use super::read;
 use crate::failure::{Failure, at, no_cargo};
 
@@ -86,19 +88,23 @@ impl Examples {
     }
 
     fn write_manifests(&self, root: &Path) -> Result<(), String> {
-        let escaped_root = root.display().to_string().replace('\\', r"\\").replace('"', "\\\"");
+        let quoted_path = |directory: &str| root.join(directory).display().to_string().to_toml_value();
 
         let mut members = vec![FOCA];
         for Package { name, manifest } in MANIFESTS {
             let package = format!(r#"package = {{ name = "{name}", edition = "2024" }}"#);
-            self.write(&format!("{name}/Cargo.toml"), &(package + &manifest.replace("ROOT", &escaped_root)))?;
+            let mut manifest = package + manifest;
+            for directory in ["core", "node", "sim"] {
+                manifest = manifest.replace(&format!(r#""ROOT/{directory}""#), &quoted_path(directory));
+            }
+            self.write(&format!("{name}/Cargo.toml"), &manifest)?;
             members.push(name);
         }
 
         for example in [FOCA, RAFT] {
             let file = format!("{example}/Cargo.toml");
             let manifest = read(&self.directory.join(&file))?;
-            self.write(&file, &manifest.replace(r#""../..""#, &format!(r#""{escaped_root}/sim""#)))?;
+            self.write(&file, &manifest.replace(r#""../..""#, &quoted_path("sim")))?;
         }
 
         // With our versions and our profiles, cargo reuses the libraries that it has already built.
