@@ -374,3 +374,73 @@ fn a_forced_upgrade_does_not_restart_a_daemon_beside_a_script_with_records() {
     host.put(CTDB_DEFAULTS, "STANDIN_WITHOUT_RECORDS=1").finish("upgraded");
     assert!(host.has_restarted("standin-ctdb"));
 }
+
+/// Asserts that the file is refused, and that the printed command turns it into `converted`, which is accepted.
+#[track_caller]
+fn assert_converted(host: &Host, path: &str, saved: &[u8], converted: &str) {
+    fs::write(host.place(path), saved).unwrap();
+    fs::set_permissions(host.place(path), Permissions::from_mode(0o600)).unwrap();
+    let (succeeds, said) = host.run("preinst", "upgrade", &[]);
+    assert!(!succeeds && said.contains(path), "{said}");
+
+    let command = said.lines().find_map(|line| line.strip_prefix("    sudo ")).unwrap();
+    assert!(Command::new("sh").args(["-c", command]).current_dir(&host.0).status().unwrap().success());
+    assert_eq!(fs::read_to_string(host.place(path)).unwrap(), converted);
+    assert_eq!(host.mode(path), 0o600);
+    host.assert_accepted();
+}
+
+/// A host with every kind of service, whose key is in the file `the key`.
+fn host_with_all_files(name: &str) -> Host {
+    let host = Host::new(name);
+    host.put("services/standin/check", &WITH_KEY.replace("/etc/standin/key", "./the key"));
+    host.put("services/standin-ctdb/enabled", "").put("services/standin-witness/enabled", "");
+    host
+}
+
+#[test]
+fn utf_16_is_refused_and_the_printed_command_converts_it() {
+    let host = host_with_all_files("utf-16");
+    let text = "# größer\n";
+    let marked = format!("\u{feff}{text}");
+    for (path, text_as_saved, order) in [
+        ("etc/standin/standin.toml", marked.as_str(), u16::to_le_bytes as fn(u16) -> [u8; 2]),
+        ("etc/standin/standin.d/it's.toml", &marked, u16::to_be_bytes),
+        ("etc/standin/witness.toml", text, u16::to_le_bytes),
+        ("the key", text, u16::to_be_bytes),
+        ("etc/ctdb/nodes", &marked, u16::to_le_bytes),
+        ("etc/ctdb/script.options", &marked, u16::to_le_bytes),
+    ] {
+        let saved: Vec<u8> = text_as_saved.encode_utf16().flat_map(order).collect();
+        assert_converted(&host, path, &saved, text);
+    }
+}
+
+#[test]
+fn no_break_spaces_are_refused_only_where_they_stood_for_blanks() {
+    let host = host_with_all_files("no-break");
+    let kept = "\"\\\"#\u{a0}\", '\u{a0}'";
+    let saved = format!("a\u{a0}=\u{a0}[{kept}]\u{a0}#\u{a0}\n");
+    assert_converted(&host, "etc/standin/standin.toml", saved.as_bytes(), &format!("a = [{kept}] #\u{a0}\n"));
+
+    let saved = "#\u{a0}\n10.0.0.9/24\u{a0}eth0\n";
+    assert_converted(&host, "etc/ctdb/public_addresses", saved.as_bytes(), "#\u{a0}\n10.0.0.9/24 eth0\n");
+}
+
+#[test]
+fn a_key_file_that_is_not_plain_utf_8_is_refused() {
+    let host = host_with_all_files("key-encoding");
+    assert_converted(&host, "the key", b"# caf\xe9\n0123\n", "# caf\n0123\n");
+    assert_converted(&host, "the key", b"# a\0\n0123\n", "# a\n0123\n");
+    assert_converted(&host, "the key", "\u{feff}\u{feff}0123\n".as_bytes(), "0123\n");
+}
+
+#[test]
+fn files_that_this_release_reads_are_accepted() {
+    let host = host_with_all_files("utf-8");
+    for path in ["etc/standin/standin.toml", "the key", "etc/ctdb/nodes"] {
+        host.put(path, "\u{feff}# größer \u{fffd}\r\n");
+    }
+    fs::write(host.place("etc/ctdb/public_addresses"), b"# caf\xe9\n").unwrap();
+    host.assert_accepted();
+}
