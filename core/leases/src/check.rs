@@ -1,4 +1,8 @@
-//! The invariants that span several parts of a node's state. Each part checks its own.
+//! Checks the invariants of one node's state, for tests and the simulator.
+//!
+//! Each part of the state checks its own invariants, and this file adds those that span several parts. Two of them
+//! matter most against split brain: a node serves no address without a lease, and it neither campaigns nor leads
+//! without one.
 
 use super::{Leases, Plant};
 
@@ -7,27 +11,26 @@ impl Leases {
     /// the number of addresses and voters.
     ///
     /// # Panics
-    /// If one does not hold, which is a bug in this module.
+    /// If an invariant does not hold, which is a bug in this crate.
     pub fn check(&self) {
-        assert!(self.voters().is_sorted_by(|a, b| a < b), "voters are sorted and distinct");
+        assert!(self.voters().is_sorted_by(|left, right| left < right), "voters are sorted and distinct");
         self.lease.check(self.heartbeats.number());
         self.holdings.check();
         self.peers.check(self.me);
-        assert!(
-            self.lease.is_held() || self.external.is_active() || self.serving().next().is_none(),
-            "no address is served without a lease"
-        );
-        if let Some(term) = self.election.own_term() {
-            assert_eq!(
-                (term.leader, term.life),
-                (self.me, self.incarnation),
-                "a node stands for its own term"
-            );
-            assert!(
-                self.lease.is_held() || self.plants.has(Plant::LeaseRevives),
-                "a candidate or leader holds a lease"
-            );
+
+        // Addresses that CTDB's own mechanism has placed do not depend on a lease.
+        if !self.lease.is_held() && !self.external.is_active() {
+            assert!(self.serving().next().is_none(), "no address is served without a lease");
         }
+
+        if let Some(term) = self.election.own_term() {
+            assert_eq!(term.leader, self.me, "a node stands for its own term");
+            assert_eq!(term.life, self.incarnation, "a node stands for its own term");
+            if !self.plants.has(Plant::LeaseRevives) {
+                assert!(self.lease.is_held(), "a candidate or leader holds a lease");
+            }
+        }
+
         if let Some(leader) = self.election.as_leader() {
             leader.check(self.term(), self.sequence);
         }

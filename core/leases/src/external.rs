@@ -1,7 +1,14 @@
-//! External placement: while some nodes do not support leases, another mechanism decides which addresses a node holds.
+//! External placement, for a CTDB cluster in which some nodes still run `ctdbd`. Those do not support leases, so CTDB's
+//! own mechanism decides which addresses each node holds, instead of a leader's assignments.
 //!
-//! A node in this mode keeps sending heartbeats and requests grants as long as that mechanism's failure timeout. Leases
-//! can therefore take over without releasing an address, and nobody takes an address from a node that has not switched.
+//! A node in this mode keeps sending heartbeats, and requests grants as long as that mechanism's failure timeout.
+//! Leases can therefore take over without releasing an address, and nobody takes an address from a node that has not
+//! switched.
+//!
+//! This file's part of the guarantee: a node carries its addresses over into a lease only if no leader can have
+//! assigned them to others. While the mode lasts, the protocol does not protect the addresses.
+//!
+//! The CTDB machine decides when to switch:
 //!
 //! 1. A node that supports leases announces that over TCP. One that has been connected for 2 s and has sent neither
 //!    this nor a heartbeat does not support them.
@@ -13,10 +20,11 @@ use alloc::vec::Vec;
 
 use standin_base::time::Instant;
 
-use super::message::{Addresses, Report, Term};
+use super::Leases;
+use super::message::{Addresses, Term};
 use super::relative::Renumber;
-use super::{Leases, Member};
 
+/// Whether this node uses external placement, and what it needs to know in order to leave that mode.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct External {
@@ -33,30 +41,46 @@ impl Leases {
     /// Switch it off only while this node has an unexpired lease. The node then keeps its addresses, unless others
     /// already follow assignments or elected a leader before they heard from it. In that case it starts a new
     /// incarnation, and the caller must release every address that it no longer [serves](Self::serves).
-    pub fn set_external(&mut self, now: Instant, external: bool, held: Addresses) {
-        let changed = core::mem::replace(&mut self.external.active, external) != external;
-        if changed {
-            if external {
+    pub fn set_external(&mut self, now: Instant, is_external: bool, held: Addresses) {
+        let has_mode_changed = self.external.active != is_external;
+        self.external.active = is_external;
+
+        if has_mode_changed {
+            if is_external {
                 self.external.began_in = self.term();
             }
+
+            // No leader or assignment carries over from one mode to the other.
             self.election.become_follower();
             self.election.vacate();
             self.holdings.reset_assignment_number();
             self.heartbeats.send_at(now);
         }
-        let is_ahead = |(member, report): (&Member, &Report)| {
-            let conflicts = || {
-                !self.grants.is_external(now, *member)
-                    && report.lists().holds.iter().any(|address| held.contains(address))
-            };
-            self.is_live(now, *member) && (report.order > 0 || conflicts())
-        };
-        let late = self.external.lease_began_in > self.external.began_in;
-        let joins = changed && !external && (late || self.peers.reports().iter().any(is_ahead));
-        self.holdings.adopt(held, changed);
-        if joins {
+
+        let switches_to_leases = has_mode_changed && !is_external;
+        let loses_addresses = switches_to_leases && self.others_have_switched_first(now, &held);
+        self.holdings.adopt(held, has_mode_changed);
+
+        if loses_addresses {
+            // The caller releases the addresses itself, so it needs no effects for that.
             self.start_incarnation(&mut Vec::new());
         }
+    }
+
+    /// Whether other nodes have begun to use leases without this one, so that they may have its `held` addresses.
+    fn others_have_switched_first(&self, now: Instant, held: &Addresses) -> bool {
+        // A leader that was elected while this node had no lease need not have waited for it.
+        if self.external.lease_began_in > self.external.began_in {
+            return true;
+        }
+
+        let mut live_reports = self.peers.reports().iter().filter(|(member, _)| self.is_live(now, **member));
+        live_reports.any(|(member, report)| {
+            let follows_assignment = report.order > 0;
+            let uses_leases = !self.grants.is_external(now, *member);
+            follows_assignment
+                || (uses_leases && report.lists().holds.iter().any(|address| held.contains(address)))
+        })
     }
 
     /// Whether neither this node nor any live voter uses external placement.
@@ -71,6 +95,7 @@ impl External {
         self.active
     }
 
+    /// Records the term in which this node's lease has begun.
     pub(super) const fn lease_began(&mut self, term: Term) {
         self.lease_began_in = term;
     }
@@ -85,8 +110,8 @@ impl External {
         }
     }
 
-    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
-        self.began_in.renumber(new);
-        self.lease_began_in.renumber(new);
+    pub(super) fn renumber(&mut self, renumber: &mut Renumber<'_>) {
+        self.began_in.renumber(renumber);
+        self.lease_began_in.renumber(renumber);
     }
 }

@@ -1,13 +1,16 @@
 //! Grants that are longer than [`Timing::longest`](super::timing::Timing::longest), for long failover times.
 //!
-//! A node forgets its grants when it restarts, so it may give long ones only if its next start will wait them out. The
-//! caller ensures that, by storing the limit before it raises it here.
+//! A node forgets its grants when it restarts. It therefore begins with a *start-up silence*, which lasts as long as
+//! the longest grant. Grants for a `timing` above 560 ms would outlast the usual silence, so they need an *extension*
+//! of it.
 //!
-//! The cluster machine's part is in its `quorum/grant_limit.rs` and `quorum/timing.rs`.
+//! This file's part of the guarantee: a node gives no grant that its next start-up silence would not cover. The caller
+//! has to store the extension on disk before it raises the limit here, and to pass it in again after a restart.
 //!
-//! Grants for a `timing` above 560 ms outlast the usual start-up silence.
+//! This file only holds the limits. The cluster machine carries out these steps, in its `quorum/grant_limit.rs` and
+//! `quorum/timing.rs`:
 //!
-//! 1. A node with such a timing stores it as its *limit*. Only then does it give such grants, and offer them in its
+//! 1. A node with a long timing stores it as its *limit*. Only then does it give such grants, and offer them in its
 //!    heartbeats.
 //! 2. It uses the longest timing that it, a majority and every voter that is up offer, and 560 ms at least.
 //! 3. After a change to a shorter timing it withdraws the offer at once. It lowers the stored limit when all longer
@@ -27,15 +30,15 @@ use super::timing::{LONGEST, with_drift};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Extension {
-    /// Those that this node gives.
+    /// The extension of the grants that this node gives.
     own: Duration,
-    /// Those that any node may have given.
+    /// The extension of the grants that any node may have given. It is at least `own`.
     any: Duration,
 }
 
 impl Leases {
     /// Lets this node give grants that exceed the usual limit by `own`, and makes it wait out grants that exceed it by
-    /// `any`: in a start-up silence that has not ended yet, in later ones, and between changes of the voters.
+    /// `any`. It waits in a start-up silence that has not ended yet, in later ones, and between changes of the voters.
     ///
     /// After a restart the caller must pass at least the last `own` as `any`, before the first input.
     pub fn extend_grants(&mut self, now: Instant, own: Duration, any: Duration) {
@@ -48,7 +51,7 @@ impl Leases {
         self.timing.longest() + self.extension.any
     }
 
-    /// What the kernel fence and many addresses add to the longest grant.
+    /// How much the kernel fence and a large number of addresses add to the longest grant.
     pub fn grant_allowance(&self) -> Duration {
         Duration(self.timing.longest().0 - LONGEST.0)
     }
@@ -58,9 +61,15 @@ impl Leases {
         self.timing.longest() + self.extension.own
     }
 
-    /// Whether a start-up silence with this extension would cover all grants of this node, and of its last run.
+    /// Whether a start-up silence that began now, with this extension, would cover all grants of this daemon and of the
+    /// previous one. The caller may then store that extension in place of a longer one.
     pub fn grants_end_within(&self, now: Instant, extension: Duration) -> bool {
-        let covered = now + with_drift(self.timing.longest() + extension);
-        !self.quarantine.is_starting(now, &self.timing) && self.grants.last_expiry() <= covered
+        // The grants of the previous daemon are unknown, and may run until the current silence ends.
+        if self.quarantine.is_starting(now, &self.timing) {
+            return false;
+        }
+
+        let silence_end = now + with_drift(self.timing.longest() + extension);
+        self.grants.last_expiry() <= silence_end
     }
 }
