@@ -1,9 +1,11 @@
-//! Proof of death: once a daemon has died and its addresses are silent, nobody has to wait for its lease.
+//! Death notices, which make failover faster when a daemon crashes: nobody has to wait for its lease to expire.
 //!
-//! The notice is a revocation with the zero term, which no leader has. It only ends the receiver's grant early.
-//! Elections and expiry queries then run as usual.
+//! The *guard* is a process that outlives the daemon and silences its addresses. It then sends a *death notice*, which
+//! names the node and its *incarnation* (the number that a node increases whenever it starts or loses its lease). On
+//! the wire, the notice is a revocation with the zero term, which no leader has. This applies only with `standin.toml`.
 //!
-//! This applies only with `standin.toml`.
+//! This file's part of the guarantee: a notice only ends the receiver's grant early, and only the grant to the very
+//! incarnation that has died. The leader still needs a majority's confirmations before it moves the addresses.
 //!
 //! 1. The daemon gives its guard the notice for each new incarnation. The guard sends it when the daemon has died and
 //!    no address can answer any more.
@@ -21,60 +23,68 @@ use standin_base::time::Instant;
 use super::message::{Message, Term};
 use super::{Effect, Leases, Member};
 
-/// With more voters than this only the leader relays a notice, since all would send to all.
-const RELAYED_MAX: usize = 16;
+/// The largest cluster in which every receiver relays a notice. That takes a quadratic number of messages, so in a
+/// larger cluster only the leader does.
+const RELAYING_VOTERS_MAX: usize = 16;
 
 impl Leases {
-    /// The notice that this incarnation is dead. It may be sent only after this node's process has ended, and none of its
-    /// addresses can answer any more.
+    /// The notice that this node's current incarnation is dead. It may be sent only after this node's process has
+    /// ended, and none of its addresses can answer any more.
     #[must_use]
     pub fn death_notice(&self) -> Message {
-        notice(self.me, self.incarnation)
+        death_notice_of(self.me, self.incarnation)
     }
 
-    /// Whether this node has accepted the death notice of this incarnation, and granted no later one.
+    /// Whether this node has accepted the death notice of this incarnation of `member`, and has granted no later one.
     pub fn is_dead(&self, member: Member, incarnation: u64) -> bool {
         self.grants.is_dead(member) && self.grants.incarnation(member) == incarnation
     }
 
-    /// Handles a death notice, or a heartbeat that one has overtaken. Returns false for any other message.
-    pub(super) fn handle_death(
+    /// Handles the notice that an incarnation of `node` has died. It may come from that node's guard, or from any
+    /// voter.
+    pub(super) fn on_death_notice(
         &mut self,
         now: Instant,
-        from: Member,
-        message: &Message,
+        node: Member,
+        incarnation: u64,
         out: &mut Vec<Effect>,
-    ) -> bool {
-        if let Message::Heartbeat { report, .. } = message {
-            let is_dead = self.is_dead(from, report.life);
-            if is_dead {
-                out.push(Effect::Send(from, Message::Over { life: report.life }));
-            }
-            return is_dead;
+    ) {
+        if !self.is_other_voter(node) {
+            return;
         }
-        let Some((of, incarnation)) = message.as_death_notice() else { return false };
-        // A grant to any other incarnation may belong to another process, whose clock was set back or not.
-        if self.is_other_voter(of) && self.grants.end_by_death(now, of, incarnation) {
-            self.peers.forget_contact(of);
-            self.pair.mutual_at = None;
-            // The notice must not arrive after the vote requests and expiry queries that follow from it.
-            if self.leads() || self.voters().len() <= RELAYED_MAX {
-                out.push(Effect::SendAll(notice(of, incarnation)));
-            }
-            self.lead(now, out);
+
+        // A repeated notice ends no grant, so each node relays a notice at most once.
+        let has_ended_grant = self.grants.end_by_death(now, node, incarnation);
+        if !has_ended_grant {
+            return;
         }
-        true
+
+        // No timeout has to wait for the dead node any more.
+        self.peers.forget_contact(node);
+        self.pair.mutual_at = None;
+
+        // Other voters ignore the vote requests and expiry queries that follow while their own grants are running. So
+        // this node sends them the notice first.
+        if self.leads() || self.voters().len() <= RELAYING_VOTERS_MAX {
+            out.push(Effect::SendAll(death_notice_of(node, incarnation)));
+        }
+        self.lead(now, out);
     }
 }
 
 impl Message {
-    /// For a death notice: the node and its incarnation.
+    /// If this is a death notice, returns the node and the incarnation that has died.
     pub fn as_death_notice(&self) -> Option<(Member, u64)> {
-        let &Self::Gone { of, life, term } = self else { return None };
-        (term == Term::default()).then_some((of, life))
+        if let Self::Gone { of: node, life: incarnation, term } = *self
+            && term == Term::default()
+        {
+            Some((node, incarnation))
+        } else {
+            None
+        }
     }
 }
 
-fn notice(of: Member, incarnation: u64) -> Message {
-    Message::Gone { of, life: incarnation, term: Term::default() }
+fn death_notice_of(node: Member, incarnation: u64) -> Message {
+    Message::Gone { of: node, life: incarnation, term: Term::default() }
 }

@@ -1,113 +1,180 @@
-//! Dispatch of the messages from other voters.
+//! Routes each message from another voter to its handler, and handles the replies to heartbeats and the messages about
+//! expired leases.
+//!
+//! - A *grant* answers one of this node's heartbeats. Grants from a majority renew its lease.
+//! - An *expiry query* is the leader's question whether this node's grant to a third node has expired. The answer, if
+//!   it has, is an *expiry confirmation*.
+//! - With confirmations from a majority, the leader *revokes* that node's *incarnation*, which is the number that a
+//!   node increases whenever it starts or loses its lease. The leader may then assign its addresses to others.
+//!
+//! This file's part of the guarantee: a grant counts only for the incarnation that requested it, and a confirmation
+//! stays true for as long as the leader counts it.
 
 use alloc::vec::Vec;
 
 use standin_base::time::{Duration, Instant};
 
 use super::election::Round;
+use super::heartbeat::{DENIAL, Heartbeat, NO_INCARNATION};
 use super::holdings::Assignment;
 use super::message::{Message, Term};
 use super::timing::SUSPENSION_MAX;
 use super::{Effect, Leases, Member, Mode, Plant};
 
-/// More incarnations than a process goes through unnoticed by one of its peers.
+/// More incarnations than a daemon goes through unnoticed by one of its peers.
 const INCARNATION_GAP: u64 = 1_000_000;
 
+/// Identifies an expiry query. Its confirmations repeat these fields.
+#[derive(Clone, Copy)]
+struct QueryId {
+    /// The node whose lease is in question.
+    node: Member,
+    number: u64,
+    /// The term of the leader that asks.
+    term: Term,
+}
+
 impl Leases {
+    /// Handles a message, unless its sender is not a voter.
     pub(super) fn receive(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
-        if !self.is_other_voter(from) || self.handle_death(now, from, message, out) {
+        if !self.is_other_voter(from) {
             return;
         }
+
+        // Neither a death notice nor a heartbeat that one has overtaken shows that the sender is alive, so neither
+        // counts as contact.
+        if let Some((node, incarnation)) = message.as_death_notice() {
+            self.on_death_notice(now, node, incarnation, out);
+            return;
+        }
+        if let Message::Heartbeat { report, .. } = message
+            && self.is_dead(from, report.life)
+        {
+            out.push(Effect::Send(from, Message::Over { life: report.life }));
+            return;
+        }
+
+        self.record_contact(now, from);
+        self.dispatch(now, from, message, out);
+    }
+
+    /// Records that a voter's messages arrive, and reacts if they had not for the length of a lease.
+    fn record_contact(&mut self, now: Instant, from: Member) {
         let was_silent = self.peers.record_contact(now, from, self.timing.lease);
-        if was_silent && self.mode() == Mode::Pair {
+        if !was_silent {
+            return;
+        }
+
+        let is_pair = self.mode() == Mode::Pair;
+        if is_pair {
             self.pair.contact_resumed(now);
         }
-        if was_silent && (!self.lease.is_held() || self.mode() == Mode::Pair) {
-            // The peer grants nothing until a heartbeat shows that its messages arrive.
+
+        // The peer grants nothing until a heartbeat shows that this node hears it.
+        if is_pair || !self.lease.is_held() {
             self.heartbeats.send_at(now);
         }
+    }
+
+    fn dispatch(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
         match *message {
-            Message::Heartbeat { number, asks, term, ref report, shuns } => {
-                self.on_heartbeat(now, from, (number, asks, term), (report.clone(), shuns), out);
+            Message::Heartbeat { number, asks: requested, term, ref report, shuns: excluded } => {
+                let heartbeat = Heartbeat { from, number, requested, term, report: report.clone(), excluded };
+                self.on_heartbeat(now, heartbeat, out);
             }
-            Message::Answer { number, life, term, knows } => {
+            Message::Answer { number, life: incarnation, term, knows: known_digest } => {
                 self.observe_term(term);
-                self.peers.acknowledge(from, knows);
-                self.on_grant(now, from, (life, number), out);
-                // Lists that change back may be left out, although the peer has replaced them since it acknowledged them.
-                let lacks_lists = (life, number) == (0, 0) && !self.has_answered_lists(from);
-                if lacks_lists && self.requires_permits {
-                    self.heartbeats.send_at(now);
+                self.peers.acknowledge(from, known_digest);
+                self.on_grant(now, from, incarnation, number, out);
+
+                if incarnation == NO_INCARNATION && number == DENIAL {
+                    self.resend_missing_lists(now, from);
                 }
             }
-            Message::Over { life } => self.on_revocation(now, life, out),
-            Message::HasEnded { of, number, term, lasts } => {
-                self.on_expiry_query(now, from, of, (number, term, lasts), out);
+            Message::Over { life: incarnation } => self.on_revoked(now, incarnation, out),
+            Message::HasEnded { of: node, number, term, lasts: validity } => {
+                self.on_expiry_query(now, from, QueryId { node, number, term }, validity, out);
             }
-            Message::Ended { of, number, term } => {
-                self.on_expiry_confirmation(now, from, of, (number, term), out);
+            Message::Ended { of: node, number, term } => {
+                self.on_expiry_confirmation(now, from, QueryId { node, number, term }, out);
             }
-            Message::Gone { of, life, term } => {
-                self.observe_term(term);
-                if term == self.term() && self.is_other_voter(of) && self.grants.incarnation(of) == life {
-                    self.grants.revoke(of, life);
-                }
+            Message::Gone { of: node, life: incarnation, term } => {
+                self.on_revocation(node, incarnation, term);
             }
-            Message::Candidate { term, real, reaches } => {
+            Message::Candidate { term, real: is_binding, reaches } => {
+                // The election needs this node to have a lease, and the candidate is evidently there to grant one.
                 self.retry_soon(now);
-                self.on_vote_request(now, from, (term, Round::from_flag(real)), reaches, out);
+                self.on_vote_request(now, from, (term, Round::from_flag(is_binding)), reaches, out);
             }
-            Message::Vote { term, real, ref report } => {
+            Message::Vote { term, real: is_binding, ref report } => {
+                // A new leader builds on the reports in its votes, so a vote is useless without its address lists.
                 if let Some(report) = self.peers.resolve_lists(from, report.clone()) {
-                    self.on_vote(now, from, (term, Round::from_flag(real)), report, out);
+                    self.on_vote(now, from, (term, Round::from_flag(is_binding)), report, out);
                 }
             }
             Message::Resigned { term, successor } => self.election.on_resignation(term, successor),
             Message::ServedElsewhere { by_sender } => self.defer_to_foreign_list(now, by_sender),
-            Message::Order { term, life: incarnation, answers: heartbeat, number, ref addresses } => {
+            Message::Order { term, life: incarnation, answers: granted_heartbeat, number, ref addresses } => {
                 let addresses = addresses.clone();
-                self.on_assignment(now, Assignment { term, incarnation, heartbeat, number, addresses }, out);
+                let assignment =
+                    Assignment { term, incarnation, heartbeat: granted_heartbeat, number, addresses };
+                self.on_assignment(now, assignment, out);
             }
-            // `Membership` handles these.
+            // The caller passes these to `Membership`.
             Message::Nodes { .. } | Message::Kept { .. } => {}
         }
     }
 
-    fn on_grant(
-        &mut self,
-        now: Instant,
-        from: Member,
-        (incarnation, number): (u64, u64),
-        out: &mut Vec<Effect>,
-    ) {
+    /// Handles a voter's reply to the heartbeat with this `number`. If that is [`DENIAL`], the reply grants nothing.
+    fn on_grant(&mut self, now: Instant, from: Member, incarnation: u64, number: u64, out: &mut Vec<Effect>) {
         if incarnation == self.incarnation {
-            if self.plants.has(Plant::CountsFromAnswer) {
-                self.lease.count_grant(from, now);
-            }
-            let needed = self.grants_needed(now);
-            let before = self.lease.renewed_at(needed);
-            self.lease.granted(from, number);
-            if let Some(sent) = self.lease.renewed_at(needed).filter(|sent| Some(*sent) > before) {
-                self.majority_answered(now, sent);
-            }
+            self.record_grant(now, from, number);
             self.renew_lease(now, out);
-        } else if incarnation > self.incarnation
-            && (!self.lease.is_held()
-                || (number == 0 || self.mode() == Mode::Pair)
-                    && !self.plants.has(Plant::PairKeepsItsIncarnation))
-        {
-            // The peer knows a later incarnation of this node: the time of day was set back before this start. A node of a
-            // pair has a lease even so, and any other may have one from peers that have restarted. It gives that up only
-            // for a denial, since a grant may have been meant for a clone.
-            self.retry_soon(now);
-            self.incarnation = incarnation.saturating_add(self.incarnation_gap());
-            self.start_incarnation(out);
+        } else if incarnation > self.incarnation {
+            self.on_later_incarnation(now, incarnation, number, out);
         }
     }
 
-    /// How far to skip beyond an incarnation of an earlier process. That process may have gone on to further ones, and a peer
-    /// that knows one of them would take this node's heartbeats for duplicates: it would answer, and renew no grant. The
-    /// gap differs from process to process.
+    /// Counts a grant. If it completes a majority for a newer heartbeat, the back-off learns how long that took.
+    fn record_grant(&mut self, now: Instant, from: Member, number: u64) {
+        if self.plants.has(Plant::CountsFromAnswer) {
+            self.lease.count_grant(from, now);
+        }
+
+        let needed = self.grants_needed(now);
+        let previous_renewal = self.lease.renewed_at(needed);
+        self.lease.record_grant(from, number);
+
+        if let Some(renewal) = self.lease.renewed_at(needed)
+            && previous_renewal.is_none_or(|previous| renewal > previous)
+        {
+            self.majority_answered(now, renewal);
+        }
+    }
+
+    /// Handles a reply that names a later incarnation of this node than its current one.
+    ///
+    /// A daemon's first incarnation is the time of day, so this happens if the clock was set back before the start. The
+    /// peer denies all heartbeats until this node has skipped beyond the incarnation that it knows.
+    fn on_later_incarnation(&mut self, now: Instant, incarnation: u64, number: u64, out: &mut Vec<Effect>) {
+        // This node may have a lease all the same: in a pair, or from peers that have restarted. Outside a pair it
+        // gives that up only for a denial, because a grant may have been meant for a clone of this host.
+        let gives_up_lease = (number == DENIAL || self.mode() == Mode::Pair)
+            && !self.plants.has(Plant::PairKeepsItsIncarnation);
+        if self.lease.is_held() && !gives_up_lease {
+            return;
+        }
+
+        self.retry_soon(now);
+        self.incarnation = incarnation.saturating_add(self.incarnation_gap());
+        self.start_incarnation(out);
+    }
+
+    /// How far to skip beyond an incarnation of an earlier daemon.
+    ///
+    /// That daemon may have gone on to further incarnations. If this node reused one, a peer that knows it would take
+    /// this node's heartbeats for duplicates, and answer them without renewing its grant. The gap depends on the
+    /// current incarnation, so that successive daemons do not skip to the same number.
     fn incarnation_gap(&self) -> u64 {
         if self.plants.has(Plant::IncarnationIsReused) {
             0
@@ -116,63 +183,86 @@ impl Leases {
         }
     }
 
-    #[inline(never)]
-    fn on_revocation(&mut self, now: Instant, incarnation: u64, out: &mut Vec<Effect>) {
-        if incarnation == self.incarnation {
-            self.retry_soon(now);
-            // The fence does not learn of this, and acts when the lease would have ended.
-            let end = self.lease_end().map_or(now, |end| end.max(now));
-            self.release_all(out);
-            self.start_incarnation(out);
-            self.holdings.expect_fence(end + self.timing.fence);
+    /// Sends a heartbeat at once if `voter` has denied one because it lacks this node's address lists.
+    ///
+    /// The caller omits lists whose digest the voter has acknowledged. If the lists change and then change back, the
+    /// voter may have replaced them in between.
+    fn resend_missing_lists(&mut self, now: Instant, voter: Member) {
+        if self.requires_permits && !self.has_answered_lists(voter) {
+            self.heartbeats.send_at(now);
         }
     }
 
-    /// Confirms that this node's grant to `of` has expired, and gives it none while the confirmation is valid.
+    /// Handles a voter's reply that an incarnation of this node was revoked. Others may have its addresses already.
+    #[inline(never)]
+    fn on_revoked(&mut self, now: Instant, incarnation: u64, out: &mut Vec<Effect>) {
+        if incarnation != self.incarnation {
+            return;
+        }
+
+        self.retry_soon(now);
+
+        // The fence does not learn of the revocation. It acts when the lease would have ended.
+        let lease_end = self.lease_end().map_or(now, |end| end.max(now));
+        self.release_all(out);
+        self.start_incarnation(out);
+        self.holdings.expect_fence(lease_end + self.timing.fence);
+    }
+
+    /// Handles the leader's announcement that it has revoked an incarnation of another node.
+    fn on_revocation(&mut self, node: Member, incarnation: u64, term: Term) {
+        self.observe_term(term);
+
+        if term == self.term() && self.is_other_voter(node) && self.grants.incarnation(node) == incarnation {
+            self.grants.revoke(node, incarnation);
+        }
+    }
+
+    /// Confirms to the leader that this node's grant to the queried node has expired, if it has.
     #[inline(never)]
     fn on_expiry_query(
         &mut self,
         now: Instant,
         from: Member,
-        of: Member,
-        (number, term, validity): (u64, Term, Duration),
+        query: QueryId,
+        validity: Duration,
         out: &mut Vec<Effect>,
     ) {
+        let QueryId { node, number, term } = query;
         self.observe_term(term);
-        if term == self.term()
-            && !self.is_quarantined(now)
-            && self.is_other_voter(of)
-            && of != from
-            && !self.grants.is_active(now, of)
-        {
-            if !self.plants.has(Plant::VoucherAnswers) {
-                self.grants.suspend(now, of, validity.min(SUSPENSION_MAX));
-            }
-            out.push(Effect::Send(from, Message::Ended { of, number, term }));
+
+        // During its start-up silence, this node cannot know whether a grant of its previous daemon is still running.
+        if term != self.term() || self.is_quarantined(now) {
+            return;
         }
+
+        let is_third_voter = self.is_other_voter(node) && node != from;
+        if !is_third_voter || self.grants.is_active(now, node) {
+            return;
+        }
+
+        // The confirmation must still be true when the leader counts it, so the node gets no grant while it is valid.
+        if !self.plants.has(Plant::VoucherAnswers) {
+            self.grants.suspend(now, node, validity.min(SUSPENSION_MAX));
+        }
+        out.push(Effect::Send(from, Message::Ended { of: node, number, term }));
     }
 
+    /// Counts a confirmation if this node leads the query's term, and revokes the queried node once a majority agrees.
     #[inline(never)]
-    fn on_expiry_confirmation(
-        &mut self,
-        now: Instant,
-        from: Member,
-        of: Member,
-        (number, term): (u64, Term),
-        out: &mut Vec<Effect>,
-    ) {
-        let Some(leader) = self.election.as_leader_mut().filter(|leader| leader.leads_term(term)) else {
+    fn on_expiry_confirmation(&mut self, now: Instant, from: Member, query: QueryId, out: &mut Vec<Effect>) {
+        let QueryId { node, number, term } = query;
+        let Some(leader) = self.election.as_leader_mut() else { return };
+
+        // The leader is part of the majority, so its own grant must have expired too.
+        if !leader.leads_term(term) || self.grants.is_active(now, node) {
             return;
-        };
-        if !self.grants.is_active(now, of)
-            && leader.record_confirmation(now, from, of, number, self.voters.quorum())
-        {
-            leader.revoke(now, of, &mut self.grants, out);
+        }
+
+        let has_majority = leader.record_confirmation(now, from, node, number, self.voters.quorum());
+        if has_majority {
+            leader.revoke(now, node, &mut self.grants, out);
             self.lead(now, out);
         }
-    }
-
-    pub(super) fn is_other_voter(&self, member: Member) -> bool {
-        member != self.me && self.voters.contains(member)
     }
 }

@@ -1,4 +1,16 @@
 //! The grants that this node has given, and the incarnations that it refuses.
+//!
+//! With a *grant*, this node commits itself not to declare a peer's lease expired before a certain time. Each heartbeat
+//! of the peer requests a new one. An *incarnation* is the number that a node increases whenever it starts or loses its
+//! lease. It is *revoked* once it is known to have no lease, after which its addresses may go to other nodes.
+//!
+//! This file's part of the guarantee:
+//!
+//! - A grant counts from the heartbeat's arrival and includes a margin for clock drift, so it outlasts the peer's lease
+//!   and fence time. A later request never shortens the grant for a lease. Only the peer's death ends it early.
+//! - After this node has confirmed that a grant has expired, it *suspends* the peer: it gives it no new grant while the
+//!   leader may still count the confirmation.
+//! - A revoked incarnation gets no grant. Only the two-node rule withdraws a revocation.
 
 use alloc::collections::BTreeSet;
 
@@ -9,31 +21,44 @@ use super::Member;
 use super::relative::{Count, Renumber, Shift};
 use super::timing::{EXTERNAL_GRANT, with_drift};
 
+/// The sender's incarnation and the number of a heartbeat. Of two heartbeats of one node, the later compares as
+/// greater.
+type HeartbeatId = (u64, u64);
+
+/// What this node has granted to one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Grant {
-    /// The peer's latest known incarnation.
+    /// The incarnation that sent the latest granted heartbeat.
     incarnation: u64,
-    /// The number of its latest granted heartbeat.
+    /// The number of that heartbeat; 0 if none was granted.
     number: u64,
-    /// Whether it uses external placement.
+    /// Whether the peer uses [external placement](super::external), so that its addresses do not depend on a lease.
     external: bool,
     /// When the grant expires.
     expiry: Instant,
-    /// Until then it gets no grant, because this node has confirmed that the last one expired.
+    /// Until then the peer gets no grant, because this node has confirmed that the last one expired.
     suspended_until: Instant,
-    /// Whether the death notice of `incarnation` has arrived.
+    /// Whether the [death notice](super::death) of `incarnation` has arrived.
     dead: bool,
-    /// Until then it may have a lease that it has granted itself in a pair, and that no grant of this node covers.
+    /// Until then the peer may have a lease that no grant covers, because it was a quorum by itself as a node of a
+    /// pair.
     #[cfg_attr(feature = "serde", serde(default))]
     own_lease_until: Instant,
 }
 
+impl Grant {
+    const fn latest_heartbeat(&self) -> HeartbeatId {
+        (self.incarnation, self.number)
+    }
+}
+
+/// What this node has granted to all of its peers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Grants {
     members: SortedMap<Member, Grant>,
-    /// Incarnations whose expiry a majority has confirmed.
+    /// The nodes that have a revoked incarnation, each with the latest such incarnation.
     revoked: BTreeSet<(Member, u64)>,
 }
 
@@ -42,77 +67,132 @@ pub(super) struct Grants {
 pub(super) enum Verdict {
     /// The grant is renewed.
     Granted,
-    /// A later heartbeat was granted already. That grant covers this one, whose report is stale.
+    /// This heartbeat or a later one was granted already. That grant covers the request, but the report is stale.
     Reordered,
-    /// No grant is given.
+    /// The sender is suspended or not eligible, and gets no grant.
     Denied,
-    /// This later incarnation of the sender is known.
+    /// The sender gets no grant, because this later incarnation of it is known.
     Superseded(u64),
-    /// The sender's incarnation was revoked.
+    /// The sender gets no grant, because its incarnation was revoked.
     Revoked,
 }
 
+/// Giving, ending and refusing grants.
 impl Grants {
-    /// Decides on a heartbeat that requests a grant of this length. It is denied unless `allowed`.
+    /// Decides on a heartbeat that requests a grant of this length, and records the grant if it is given.
+    ///
+    /// `is_eligible` is false if the caller has a reason of its own to deny the grant. The sender then still learns if
+    /// its incarnation is revoked or superseded.
     pub(super) fn request(
         &mut self,
         now: Instant,
         from: Member,
-        (incarnation, number): (u64, u64),
+        heartbeat: HeartbeatId,
         length: Duration,
-        allowed: bool,
+        is_eligible: bool,
     ) -> Verdict {
-        if self.revoked.contains(&(from, incarnation)) {
+        let (incarnation, number) = heartbeat;
+        if self.is_revoked(from, incarnation) {
             return Verdict::Revoked;
         }
+
         let grant = self.members.entry(from).or_default();
         if incarnation < grant.incarnation {
             return Verdict::Superseded(grant.incarnation);
         }
-        if now < grant.suspended_until || !allowed {
+        if now < grant.suspended_until || !is_eligible {
             return Verdict::Denied;
         }
-        if (incarnation, number) <= (grant.incarnation, grant.number) {
+        if heartbeat <= grant.latest_heartbeat() {
             return Verdict::Reordered;
         }
-        let external = length >= EXTERNAL_GRANT;
-        // A lease that was granted under a slower timing may still be running. An external node has none.
-        let earlier = if grant.external { now } else { grant.expiry };
-        let expiry = earlier.max(now + with_drift(length));
-        // This grant outlasts any lease that the sender had when it sent the heartbeat.
-        let own_lease_until = Instant::START;
-        *grant = Grant { incarnation, number, external, expiry, dead: false, own_lease_until, ..*grant };
+
+        // The previous grant must not shrink, because a lease with a longer timing may still rest on it. No addresses
+        // rest on the grant for external placement once the peer has left that mode, so that grant is simply replaced.
+        let earliest_expiry = if grant.external { now } else { grant.expiry };
+        *grant = Grant {
+            incarnation,
+            number,
+            external: length >= EXTERNAL_GRANT,
+            expiry: earliest_expiry.max(now + with_drift(length)),
+            suspended_until: grant.suspended_until,
+            dead: false,
+            // This grant outlasts any lease that the sender had when it sent the heartbeat.
+            own_lease_until: Instant::START,
+        };
         Verdict::Granted
     }
 
-    /// Records that a node may have a lease of its own until this time, or until it is granted another.
-    pub(super) fn allow_for_own_lease(&mut self, member: Member, until: Instant) {
-        self.members.entry(member).or_default().own_lease_until = until;
+    /// Denies `member` all grants while this node's confirmation of its expiry is valid.
+    pub(super) fn suspend(&mut self, now: Instant, member: Member, validity: Duration) {
+        let grant = self.members.entry(member).or_default();
+
+        // A delayed query with a shorter validity must not cut an earlier confirmation short.
+        grant.suspended_until = grant.suspended_until.max(now + with_drift(validity));
     }
 
-    /// Whether a node may still have such a lease.
-    pub(super) fn may_have_own_lease(&self, now: Instant, member: Member) -> bool {
-        self.members.get(&member).is_some_and(|grant| now < grant.own_lease_until)
+    /// Refuses all further heartbeats of an incarnation of `member`.
+    pub(super) fn revoke(&mut self, member: Member, incarnation: u64) {
+        // One entry per node is enough, because `request` refuses earlier incarnations as superseded.
+        self.revoked.retain(|(node, _)| *node != member);
+        self.revoked.insert((member, incarnation));
     }
 
-    /// Sets when a node's grant expires, although its lease may last longer. Only a planted bug does this.
-    pub(super) fn cut_short(&mut self, member: Member, expiry: Instant) {
-        self.members.entry(member).or_default().expiry = expiry;
+    /// Withdraws the revocation of `member`. This is only for the nodes of a pair, which keep their leases without
+    /// grants, and may have revoked each other while they were apart.
+    pub(super) fn reinstate(&mut self, member: Member) {
+        self.revoked.retain(|(node, _)| *node != member);
     }
 
-    /// Ends a node's grant and refuses its incarnation, if that is the latest known one. Returns whether that is news.
+    /// Ends the grant of an incarnation that has died, and revokes it. Returns whether it did so.
+    ///
+    /// Nothing happens if the death is known already, or if the latest grant went to another incarnation. That grant
+    /// may belong to a daemon that is alive, even if its number is lower, since the time of day can be set back.
     pub(super) fn end_by_death(&mut self, now: Instant, member: Member, incarnation: u64) -> bool {
-        let is_alive =
-            |grant: &&mut Grant| grant.incarnation == incarnation && grant.number > 0 && !grant.dead;
-        let Some(grant) = self.members.get_mut(&member).filter(is_alive) else { return false };
-        (grant.dead, grant.expiry) = (true, grant.expiry.min(now));
+        let Some(grant) = self.members.get_mut(&member) else { return false };
+        let is_latest_granted = grant.incarnation == incarnation && grant.number > 0;
+        if !is_latest_granted || grant.dead {
+            return false;
+        }
+
+        grant.dead = true;
+        grant.expiry = grant.expiry.min(now);
         self.revoke(member, incarnation);
         true
     }
 
-    /// Whether a node's latest known incarnation is known to be dead.
-    pub(super) fn is_dead(&self, member: Member) -> bool {
-        self.members.get(&member).is_some_and(|grant| grant.dead)
+    /// Records that `member` may have a lease that it has granted itself in a pair. That lasts until the given time, or
+    /// until this node grants it a heartbeat.
+    pub(super) fn allow_for_own_lease(&mut self, member: Member, until: Instant) {
+        self.members.entry(member).or_default().own_lease_until = until;
+    }
+
+    /// Sets when the grant to `member` expires, although its lease may last longer. Only a planted bug calls this.
+    pub(super) fn cut_short(&mut self, member: Member, expiry: Instant) {
+        self.members.entry(member).or_default().expiry = expiry;
+    }
+}
+
+/// Questions about the grants given.
+impl Grants {
+    /// Whether `member` has an unexpired grant.
+    pub(super) fn is_active(&self, now: Instant, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| now < grant.expiry)
+    }
+
+    /// Whether this incarnation of `member` has an unexpired grant.
+    pub(super) fn covers(&self, now: Instant, member: Member, incarnation: u64) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.incarnation == incarnation && now < grant.expiry)
+    }
+
+    /// Whether `member` has an unexpired grant for external placement.
+    pub(super) fn is_external(&self, now: Instant, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.external && now < grant.expiry)
+    }
+
+    /// When the grant to `member` expires or has expired.
+    pub(super) fn expiry(&self, member: Member) -> Option<Instant> {
+        self.members.get(&member).map(|grant| grant.expiry)
     }
 
     /// When the last of all grants expires.
@@ -120,64 +200,36 @@ impl Grants {
         self.members.values().map(|grant| grant.expiry).max().unwrap_or(Instant::START)
     }
 
-    /// Whether a later heartbeat of this node is known, or its incarnation was revoked.
-    pub(super) fn is_superseded(&self, member: Member, (incarnation, number): (u64, u64)) -> bool {
-        let known = self.members.get(&member).map_or((0, 0), |grant| (grant.incarnation, grant.number));
-        (incarnation, number) < known || self.is_revoked(member, incarnation)
-    }
-
-    /// Whether a majority has confirmed the expiry of this incarnation.
-    pub(super) fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
-        self.revoked.contains(&(member, incarnation))
-    }
-
-    /// Whether a node that uses external placement has an unexpired grant.
-    pub(super) fn is_external(&self, now: Instant, member: Member) -> bool {
-        self.members.get(&member).is_some_and(|grant| grant.external && now < grant.expiry)
-    }
-
-    /// Whether a node has an unexpired grant.
-    pub(super) fn is_active(&self, now: Instant, member: Member) -> bool {
-        self.members.get(&member).is_some_and(|grant| now < grant.expiry)
-    }
-
-    /// Whether this incarnation of a node has an unexpired grant.
-    pub(super) fn covers(&self, now: Instant, member: Member, incarnation: u64) -> bool {
-        self.members.get(&member).is_some_and(|grant| grant.incarnation == incarnation && now < grant.expiry)
-    }
-
-    /// When a node's grant expires or expired.
-    pub(super) fn expiry(&self, member: Member) -> Option<Instant> {
-        self.members.get(&member).map(|grant| grant.expiry)
-    }
-
-    /// The number of a node's latest granted heartbeat.
+    /// The number of the latest granted heartbeat of `member`; 0 if there is none.
     pub(super) fn number(&self, member: Member) -> u64 {
         self.members.get(&member).map_or(0, |grant| grant.number)
     }
 
-    /// A node's latest known incarnation; 0 if there is none.
+    /// The latest incarnation of `member` that was given a grant; 0 if there is none.
     pub(super) fn incarnation(&self, member: Member) -> u64 {
         self.members.get(&member).map_or(0, |grant| grant.incarnation)
     }
 
-    /// Denies a node all grants while this node's confirmation of its expiry is valid.
-    pub(super) fn suspend(&mut self, now: Instant, member: Member, validity: Duration) {
-        let until = &mut self.members.entry(member).or_default().suspended_until;
-        *until = (*until).max(now + with_drift(validity));
+    /// Whether a heartbeat of `member` is out of date: a later one was granted, or its incarnation was revoked.
+    pub(super) fn is_superseded(&self, member: Member, heartbeat: HeartbeatId) -> bool {
+        let (incarnation, _) = heartbeat;
+        let latest_granted = self.members.get(&member).map_or_default(Grant::latest_heartbeat);
+        heartbeat < latest_granted || self.is_revoked(member, incarnation)
     }
 
-    /// Refuses an incarnation. Only a pair [withdraws](Self::reinstate) that.
-    pub(super) fn revoke(&mut self, member: Member, incarnation: u64) {
-        // One entry per node is enough: earlier incarnations are refused as superseded.
-        self.revoked.retain(|(of, _)| *of != member);
-        self.revoked.insert((member, incarnation));
+    /// Whether this incarnation of `member` was revoked, by the leader or by its death notice.
+    pub(super) fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
+        self.revoked.contains(&(member, incarnation))
     }
 
-    /// Withdraws a revocation. Under the two-node rule the current leader decides whose incarnation is over. The end of a
-    /// pair withdraws one too.
-    pub(super) fn reinstate(&mut self, member: Member) {
-        self.revoked.retain(|(of, _)| *of != member);
+    /// Whether the latest granted incarnation of `member` is known to be dead.
+    pub(super) fn is_dead(&self, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| grant.dead)
+    }
+
+    /// Whether `member` may still have a lease that it has [granted itself](Self::allow_for_own_lease).
+    pub(super) fn may_have_own_lease(&self, now: Instant, member: Member) -> bool {
+        self.members.get(&member).is_some_and(|grant| now < grant.own_lease_until)
     }
 }
 
@@ -191,14 +243,18 @@ impl Grants {
         }
     }
 
-    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
+    pub(super) fn renumber(&mut self, renumber: &mut Renumber<'_>) {
         for (member, grant) in &mut self.members {
-            grant.number = new(Count::Heartbeat(*member, grant.incarnation), grant.number);
-            grant.incarnation = new(Count::Life(*member), grant.incarnation);
+            // Heartbeats are counted per incarnation, so this needs the incarnation's old number.
+            grant.number = renumber(Count::Heartbeat(*member, grant.incarnation), grant.number);
+            grant.incarnation = renumber(Count::Life(*member), grant.incarnation);
         }
-        let revoked = core::mem::take(&mut self.revoked).into_iter();
-        self.revoked =
-            revoked.map(|(member, incarnation)| (member, new(Count::Life(member), incarnation))).collect();
+
+        self.revoked = self
+            .revoked
+            .iter()
+            .map(|&(member, incarnation)| (member, renumber(Count::Life(member), incarnation)))
+            .collect();
     }
 }
 
@@ -206,37 +262,55 @@ impl Grants {
 mod tests {
     use super::*;
 
+    const PEER: Member = Member(1);
+
+    fn at_millis(millis: u64) -> Instant {
+        Instant::START + Duration::from_millis(millis)
+    }
+
+    /// Decides on a heartbeat from the first incarnation of an eligible peer.
+    fn request(grants: &mut Grants, now: Instant, number: u64, length: Duration) -> Verdict {
+        let incarnation = 1;
+        let is_eligible = true;
+        grants.request(now, PEER, (incarnation, number), length, is_eligible)
+    }
+
     #[test]
     fn an_external_node_keeps_its_long_grant_until_it_requests_a_lease() {
-        let (node, short) = (Member(1), Duration::from_millis(700));
         let mut grants = Grants::default();
-        let at = |millis: u64| Instant(millis * 1_000);
-        assert_eq!(grants.request(at(0), node, (1, 1), EXTERNAL_GRANT, true), Verdict::Granted);
-        assert!(grants.is_external(at(29_000), node) && !grants.is_active(at(31_000), node));
-        assert_eq!(grants.request(at(100), node, (1, 3), short, true), Verdict::Granted);
-        // This heartbeat was sent before the previous one.
-        assert_eq!(grants.request(at(110), node, (1, 2), EXTERNAL_GRANT, true), Verdict::Reordered);
-        assert!(grants.is_active(at(800), node) && !grants.is_external(at(800), node));
-        assert!(!grants.is_active(at(900), node));
+        assert_eq!(request(&mut grants, at_millis(0), 1, EXTERNAL_GRANT), Verdict::Granted);
+        assert!(grants.is_external(at_millis(29_000), PEER));
+        assert!(!grants.is_active(at_millis(31_000), PEER));
+
+        // The request for a lease overtakes the last request for the long grant.
+        assert_eq!(request(&mut grants, at_millis(100), 3, Duration::from_millis(700)), Verdict::Granted);
+        assert_eq!(request(&mut grants, at_millis(110), 2, EXTERNAL_GRANT), Verdict::Reordered);
+
+        assert!(grants.is_active(at_millis(800), PEER));
+        assert!(!grants.is_external(at_millis(800), PEER));
+        assert!(!grants.is_active(at_millis(900), PEER));
     }
 
     #[test]
     fn a_delayed_query_does_not_shorten_a_suspension() {
-        let (node, ms) = (Member(1), Duration::from_millis);
         let mut grants = Grants::default();
-        grants.suspend(Instant::START, node, ms(400));
-        grants.suspend(Instant::START + ms(10), node, ms(100));
-        for (at, verdict) in [(400, Verdict::Denied), (420, Verdict::Granted)] {
-            assert_eq!(grants.request(Instant::START + ms(at), node, (1, 1), ms(419), true), verdict);
-        }
+        grants.suspend(at_millis(0), PEER, Duration::from_millis(400));
+        grants.suspend(at_millis(10), PEER, Duration::from_millis(100));
+
+        let length = Duration::from_millis(419);
+        assert_eq!(request(&mut grants, at_millis(400), 1, length), Verdict::Denied);
+        assert_eq!(request(&mut grants, at_millis(420), 1, length), Verdict::Granted);
     }
 
     #[test]
     fn a_short_request_does_not_end_a_longer_grant() {
-        let (node, ms) = (Member(1), Duration::from_millis);
+        let long = Duration::from_millis(419);
+        let short = Duration::from_millis(245);
         let mut grants = Grants::default();
-        grants.request(Instant::START, node, (1, 1), ms(419), true);
-        grants.request(Instant::START + ms(20), node, (1, 2), ms(245), true);
-        assert_eq!(grants.expiry(node), Some(Instant::START + with_drift(ms(419))));
+
+        request(&mut grants, at_millis(0), 1, long);
+        request(&mut grants, at_millis(20), 2, short);
+
+        assert_eq!(grants.expiry(PEER), Some(at_millis(0) + with_drift(long)));
     }
 }

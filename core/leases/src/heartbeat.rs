@@ -1,8 +1,16 @@
-//! Heartbeats: each requests grants from the other voters and carries its sender's report.
+//! Sending heartbeats, and answering those of other nodes.
 //!
-//! A node that offers or has more than 500 addresses leaves 3 µs per address between two heartbeats, but never more
-//! than the retry interval. Each report can cause an assignment, and each assignment more reports, so without that
-//! delay the leader would fall behind.
+//! A *heartbeat* requests a *grant* from each other voter: the voter's commitment not to declare the sender's lease
+//! expired for the requested time. Grants from a majority give the sender a *lease*, without which it serves no
+//! address. A heartbeat also carries a *report* of the sender's addresses, on which the leader bases its assignments.
+//! Long address lists are replaced by their *digest* if the receiver knows them.
+//!
+//! This file's part of the guarantee:
+//!
+//! - The sender counts its lease from when it sent the heartbeat, and requests the lease plus the time that its fence
+//!   needs to silence the addresses. So they are silent before the grants expire ([`Leases::renew_lease`]).
+//! - A voter forgets its grants when it restarts. So it begins with a *start-up silence*, in which it grants nothing,
+//!   and it gives no lease a grant that would outlast such a silence ([`Leases::on_heartbeat`]).
 
 use alloc::vec::Vec;
 
@@ -17,32 +25,65 @@ use super::relative::{Count, Renumber, Shift};
 use super::timing::{ALIGN_WAIT, EXTERNAL_GRANT, with_drift};
 use super::{Effect, Leases, Member, Mode, Plant};
 
-/// Simultaneous heartbeats of more nodes than this would overflow a socket buffer.
-const ALIGNED_MAX: usize = 16;
-/// With up to so many addresses, a change is reported at once.
-const UNSPACED_MAX: usize = 500;
-/// With more, two heartbeats are at least this far apart for each address.
+/// The heartbeat number in a reply that grants nothing. Heartbeats are numbered from 1.
+pub(super) const DENIAL: u64 = 0;
+/// The incarnation in a denial that does not refer to any, such as that of a heartbeat with unknown address lists.
+pub(super) const NO_INCARNATION: u64 = 0;
+
+/// The largest cluster whose nodes align their heartbeats. More simultaneous heartbeats would overflow a socket buffer.
+const ALIGNED_VOTERS_MAX: usize = 16;
+/// A node with at most this many addresses reports each change at once.
+const UNSPACED_ADDRESSES_MAX: usize = 500;
+/// A node with more addresses leaves this much time per address between two heartbeats.
 const SPACING_PER_ADDRESS: Duration = Duration::from_micros(3);
 
 /// The schedule of this node's heartbeats.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Heartbeats {
-    /// When the next one is due.
+    /// When the next heartbeat is scheduled. [`Leases::heartbeat_due`] may delay it.
     due: Instant,
-    /// The number of the last one, and when it was sent.
+    /// The number of the last heartbeat.
     number: u64,
+    /// When the last heartbeat was sent.
     sent_at: Instant,
-    /// The caller's flags, which they carry.
+    /// The caller's flags, which each report carries.
     flags: u64,
 }
 
+/// A heartbeat as received from another voter.
+pub(super) struct Heartbeat {
+    pub(super) from: Member,
+    pub(super) number: u64,
+    /// The length of the grant that the sender requests.
+    pub(super) requested: Duration,
+    /// The latest term that the sender knows.
+    pub(super) term: Term,
+    pub(super) report: Report,
+    /// If the sender is the leader, the nodes to which nobody may grant.
+    pub(super) excluded: Members,
+}
+
+impl Heartbeat {
+    /// Whether the sender receives messages from `member`. A number that does not fit into a report counts as heard.
+    fn sender_hears(&self, member: Member) -> bool {
+        member.0 >= Members::MAX || self.report.hears.contains(member)
+    }
+
+    /// Whether the sender is the leader of `term`, and has sent this heartbeat in it.
+    fn is_from_leader_of(&self, term: Term) -> bool {
+        self.term == term && term.leader == self.from
+    }
+}
+
+/// This node's own heartbeats.
 impl Leases {
-    /// Whether another node surely has this node's lists with this digest. A silent node may have restarted.
+    /// Whether `peer` surely has this node's address lists with this digest. A silent peer may have restarted, and lost
+    /// them.
     #[must_use]
-    pub fn knows_lists(&self, now: Instant, other: Member, digest: u64) -> bool {
-        self.silence(now, other).is_some_and(|silence| silence < self.timing.lease)
-            && self.peers.has_acknowledged(other, digest)
+    pub fn knows_lists(&self, now: Instant, peer: Member, digest: u64) -> bool {
+        let is_in_contact = self.silence(now, peer).is_some_and(|silence| silence < self.timing.lease);
+        is_in_contact && self.peers.has_acknowledged(peer, digest)
     }
 
     /// Makes the next heartbeat due now, or as soon as [spacing](Self::heartbeat_due) allows.
@@ -50,36 +91,40 @@ impl Leases {
         self.heartbeats.send_at(now);
     }
 
-    /// When the next heartbeat is due.
+    /// When the next heartbeat is due: at its scheduled time, unless the back-off or *spacing* delays it.
     ///
-    /// Each change of long lists costs the receivers time, and the leader answers it with assignments that cause more
-    /// changes. So such heartbeats are spaced, though never further apart than retries.
+    /// Spacing is a minimum time between the heartbeats of a node with many addresses, of at most the retry interval.
+    /// Each report can cause an assignment, and each assignment more reports, so without it the leader would fall
+    /// behind.
     #[inline]
     pub fn heartbeat_due(&self) -> Instant {
-        let Heartbeats { due, sent_at, .. } = self.heartbeats;
-        let due = due.max(self.backoff.not_before);
-        match self.holdings.address_count() {
-            ..=UNSPACED_MAX => due,
-            count => due.max(sent_at + SPACING_PER_ADDRESS.times(count as u64).min(self.timing.retry)),
+        let due = self.heartbeats.due.max(self.backoff.not_before);
+        let address_count = self.holdings.address_count();
+        if address_count <= UNSPACED_ADDRESSES_MAX {
+            return due;
         }
+
+        let spacing = SPACING_PER_ADDRESS.times(address_count as u64).min(self.timing.retry);
+        due.max(self.heartbeats.sent_at + spacing)
     }
 
-    /// When the heartbeat leaves that would be due by now without spacing, if there is one.
+    /// If a heartbeat is waiting only for spacing or the back-off, returns when it will be sent.
     pub fn spaced_heartbeat(&self, now: Instant) -> Option<Instant> {
-        let is_spaced =
-            self.holdings.address_count() > UNSPACED_MAX || self.heartbeats.due < self.backoff.not_before;
-        let is_waiting = is_spaced && self.heartbeats.due <= now;
-        is_waiting.then(|| self.heartbeat_due().max(now))
+        let scheduled = self.heartbeats.due;
+        let is_delayed =
+            self.holdings.address_count() > UNSPACED_ADDRESSES_MAX || scheduled < self.backoff.not_before;
+
+        if is_delayed && scheduled <= now { Some(self.heartbeat_due().max(now)) } else { None }
     }
 
-    /// When one of the recent heartbeats was sent.
+    /// When the heartbeat with this number was sent; `None` unless it is a recent one.
     pub fn heartbeat_sent_at(&self, number: u64) -> Option<Instant> {
         self.lease.sent_at(number)
     }
 
-    /// When the newest heartbeat was sent that another node has granted.
-    pub fn last_granted_by(&self, other: Member) -> Option<Instant> {
-        self.lease.granted_at(other)
+    /// When this node sent the latest heartbeat that `voter` has granted.
+    pub fn last_granted_by(&self, voter: Member) -> Option<Instant> {
+        self.lease.granted_at(voter)
     }
 
     /// This node's current report.
@@ -87,160 +132,275 @@ impl Leases {
         let Digested { digest, lists } = self.holdings.publish();
         Report {
             life: self.incarnation,
-            order: self.holdings.assignment(),
+            order: self.holdings.assignment_number(),
             leased: self.lease.is_held(),
             hears: self.peers.heard_within(now, self.timing.lease),
-            reaches: self.others().filter(|other| self.grants.is_active(now, *other)).collect(),
+            reaches: self.others().filter(|voter| self.grants.is_active(now, *voter)).collect(),
             word: self.heartbeats.flags,
             digest,
             lists: Some(lists),
         }
     }
 
+    /// Sends a heartbeat to all other voters, and does the periodic work of a leader.
     pub(super) fn send_heartbeat(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        let number = self.heartbeats.number + 1;
-        (self.heartbeats.number, self.heartbeats.sent_at) = (number, now);
-        // Postponed to the regular interval once a quorum has granted.
+        self.heartbeats.number += 1;
+        self.heartbeats.sent_at = now;
+        // The next heartbeat is a quick retry, until a quorum grants this one and `renew_lease` postpones it.
         self.schedule_retry(now);
-        self.lease.sent(number, now);
-        let asks = if self.external.is_active() { EXTERNAL_GRANT } else { self.timing.requested() };
-        let mut report = self.report(now);
-        if !self.requires_permits && self.others().all(|other| self.knows_lists(now, other, report.digest)) {
-            report.lists = None;
-        }
-        let shuns = self.election.as_leader().map(Leader::excluded).unwrap_or_default();
-        out.push(Effect::SendAll(Message::Heartbeat { number, asks, term: self.term(), report, shuns }));
+        self.lease.record_heartbeat(self.heartbeats.number, now);
+
+        out.push(Effect::SendAll(self.heartbeat_message(now)));
+
+        // A node that is a quorum by itself renews its lease without any reply.
         self.renew_lease(now, out);
+
         if let Some(leader) = self.election.as_leader_mut() {
             leader.announce_revoked(now, out);
         }
         self.lead(now, out);
     }
 
+    fn heartbeat_message(&mut self, now: Instant) -> Message {
+        let number = self.heartbeats.number;
+        let requested = if self.external.is_active() { EXTERNAL_GRANT } else { self.timing.requested() };
+        let excluded = self.election.as_leader().map_or_default(Leader::excluded);
+
+        // A caller that requires permits needs to read the lists. It omits them itself.
+        let mut report = self.report(now);
+        if !self.requires_permits && self.others().all(|voter| self.knows_lists(now, voter, report.digest)) {
+            report.lists = None;
+        }
+
+        Message::Heartbeat { number, asks: requested, term: self.term(), report, shuns: excluded }
+    }
+
     /// Begins or extends the lease as far as the grants received allow.
     pub(super) fn renew_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        // This is when the heartbeat was sent, so it is earlier than the start of any grant for it.
         let Some(renewed_at) = self.lease.renewed_at(self.grants_needed(now)) else { return };
-        if renewed_at >= self.heartbeats.sent_at && self.spaced_heartbeat(now).is_none() {
-            let aligns = self.others().any(|other| self.aligns_with(other) && self.is_live(now, other));
-            let wait = if aligns { self.timing.shortened(ALIGN_WAIT) } else { Duration::ZERO };
+
+        let is_last_heartbeat_granted = renewed_at >= self.heartbeats.sent_at;
+        if is_last_heartbeat_granted {
+            self.cancel_retry(now);
+        }
+
+        let lease_end = renewed_at + self.timing.lease;
+        if now >= lease_end {
+            return;
+        }
+
+        if !self.lease.is_held() {
+            self.begin_lease(now);
+        }
+        self.voters.renewed(now);
+
+        // The fence must have its deadline before the host adds any address.
+        let fence_deadline =
+            if self.plants.has(Plant::GuardWaits) { lease_end + self.timing.fence } else { lease_end };
+        out.push(Effect::HoldUntil(fence_deadline));
+        self.acquire_assigned(now, out);
+    }
+
+    /// Returns to the regular interval, because a quorum has granted the last heartbeat.
+    fn cancel_retry(&mut self, now: Instant) {
+        // A heartbeat that is already waiting has a change to report, so it is not postponed.
+        if self.spaced_heartbeat(now).is_none() {
+            // A node that aligns with a peer waits a little longer, so that the peer's heartbeat triggers its own.
+            let is_aligned = self.others().any(|voter| self.aligns_with(voter) && self.is_live(now, voter));
+            let wait = if is_aligned { self.timing.shortened(ALIGN_WAIT) } else { Duration::ZERO };
             self.heartbeats.due = self.heartbeats.sent_at + self.timing.heartbeat + wait;
         }
-        if renewed_at >= self.heartbeats.sent_at {
-            self.backoff.not_before = Instant::START;
+
+        self.backoff.not_before = Instant::START;
+    }
+
+    /// Records that a node without a lease has obtained one.
+    fn begin_lease(&mut self, now: Instant) {
+        self.lease.begin(self.heartbeats.number);
+        self.external.lease_began(self.term());
+        self.holdings.cancel_fence();
+        self.postpone_campaign_after_lapse(now);
+
+        // The leader assigns nothing to this node until it learns of the lease.
+        self.heartbeats.due = now;
+    }
+
+    /// Whether this node sends its heartbeat right after that of `peer`. Aligned heartbeats cause fewer wake-ups.
+    fn aligns_with(&self, peer: Member) -> bool {
+        peer < self.me && self.voters().len() <= ALIGNED_VOTERS_MAX
+    }
+}
+
+/// The heartbeats of other voters.
+impl Leases {
+    /// Handles another voter's request for a grant.
+    pub(super) fn on_heartbeat(&mut self, now: Instant, heartbeat: Heartbeat, out: &mut Vec<Effect>) {
+        let from = heartbeat.from;
+        self.observe_term(heartbeat.term);
+
+        let Some(report) = self.peers.resolve_lists(from, heartbeat.report) else {
+            // The report has only the digest of lists that this node does not know. The digest in the denial makes the
+            // sender include them next time.
+            self.reply(from, DENIAL, NO_INCARNATION, out);
+            return;
+        };
+        let heartbeat = Heartbeat { report, ..heartbeat };
+
+        self.learn_from_heartbeat(now, &heartbeat);
+        if self.mode() == Mode::Pair {
+            self.learn_from_partner(now, &heartbeat, out);
         }
-        let end = renewed_at + self.timing.lease;
-        if now < end {
-            if !self.lease.is_held() {
-                self.lease.begin(self.heartbeats.number);
-                self.external.lease_began(self.term());
-                self.holdings.cancel_fence();
-                self.lease_began(now);
-                // The leader assigns nothing until it learns of the lease.
-                self.heartbeats.due = now;
-            }
-            self.voters.renewed(now);
-            let excess = if self.plants.has(Plant::GuardWaits) { self.timing.fence } else { Duration::ZERO };
-            out.push(Effect::HoldUntil(end + excess));
-            self.acquire_assigned(now, out);
+
+        if self.is_quarantined(now) {
+            self.warn_of_foreign_list(now, from, out);
+            return;
+        }
+
+        match self.grant_length(heartbeat.requested) {
+            Some(length) => self.answer_heartbeat(now, heartbeat, length, out),
+            None => self.on_excessive_request(&heartbeat.report, out),
         }
     }
 
-    /// Another node requests a grant of length `requested`.
-    pub(super) fn on_heartbeat(
-        &mut self,
-        now: Instant,
-        from: Member,
-        (number, requested, term): (u64, Duration, Term),
-        (report, excluded): (Report, Members),
-        out: &mut Vec<Effect>,
-    ) {
-        self.observe_term(term);
-        let Some(report) = self.peers.resolve_lists(from, report) else {
-            // The digest in the reply makes the sender include its lists next time.
-            return self.reply(from, 0, 0, out);
-        };
-        if !self.lease.is_held() && report.leased && self.report_of(from).is_some_and(|known| !known.leased) {
+    /// Uses what a heartbeat shows about the cluster, whether or not this node grants it.
+    fn learn_from_heartbeat(&mut self, now: Instant, heartbeat: &Heartbeat) {
+        let report = &heartbeat.report;
+
+        // If the sender has just obtained a lease, a majority is granting again, and this node can get one too.
+        if !self.lease.is_held()
+            && report.leased
+            && self.report_of(heartbeat.from).is_some_and(|previous| !previous.leased)
+        {
             self.retry_soon(now);
         }
-        let from_leader = term == self.term() && term.leader == from;
-        let from_leading_partner = from_leader && self.mode() == Mode::Pair;
-        if from_leading_partner {
-            self.grants.reinstate(from);
+
+        if heartbeat.is_from_leader_of(self.term()) && !self.leads() {
+            self.peers.exclude(now, heartbeat.excluded);
         }
-        if from_leader && !self.leads() {
-            self.peers.exclude(now, excluded);
-        }
-        if requested < EXTERNAL_GRANT && !report.lists().holds.is_empty() {
+
+        // The sender holds addresses under the same voter list, so this node need not wait for nodes with another list.
+        let uses_leases = heartbeat.requested < EXTERNAL_GRANT;
+        if uses_leases && !report.lists().holds.is_empty() {
             self.quarantine.stop_deferring();
         }
-        let hears_me = self.me.0 >= Members::MAX || report.hears.contains(self.me);
-        // A late copy must not delay the takeover from a partner that has died since.
-        let is_copy = || report.life == self.grants.incarnation(from) && number <= self.grants.number(from);
-        if hears_me && self.partner().is_some() && !is_copy() {
+    }
+
+    /// Under the two-node rule, records the contact with the partner, and checks whether both nodes hold an address.
+    fn learn_from_partner(&mut self, now: Instant, heartbeat: &Heartbeat, out: &mut Vec<Effect>) {
+        let &Heartbeat { from, number, ref report, .. } = heartbeat;
+        let is_leader = heartbeat.is_from_leader_of(self.term());
+        let hears_me = heartbeat.sender_hears(self.me);
+
+        // This node may have revoked its partner while they were apart. The leader of the current term overrules that.
+        if is_leader {
+            self.grants.reinstate(from);
+        }
+
+        // A late duplicate must not delay the takeover from a partner that has died since.
+        let is_duplicate = report.life == self.grants.incarnation(from) && number <= self.grants.number(from);
+        if hears_me && self.partner().is_some() && !is_duplicate {
             self.pair.mutual_at = Some(now);
         }
-        if self.mode() == Mode::Pair && !self.is_overtaken(now, from, (report.life, number)) {
-            self.pair.partner_requests = requested;
-            self.note_early_claims(from, &report);
-            self.resolve_pair_conflict(now, (number, &report), from_leading_partner && !hears_me, out);
+
+        if !self.is_overtaken(now, from, (report.life, number)) {
+            self.pair.partner_requests = heartbeat.requested;
+            self.note_early_claims(from, report);
+
+            let is_deaf_leader = is_leader && !hears_me;
+            self.resolve_pair_conflict(now, (number, report), is_deaf_leader, out);
         }
-        if self.is_quarantined(now) {
-            return self.warn_of_foreign_list(now, from, out);
+    }
+
+    /// The length of the grant for a request, without the margin for drift; `None` if this node must not give it.
+    fn grant_length(&self, requested: Duration) -> Option<Duration> {
+        if self.plants.has(Plant::NoMargin) {
+            return Some(self.timing.lease);
         }
-        let length = match requested {
-            _ if self.plants.has(Plant::NoMargin) => self.timing.lease,
-            requested if requested >= EXTERNAL_GRANT => EXTERNAL_GRANT,
-            requested if self.plants.has(Plant::OtherFenceIsIgnored) && requested > self.grant_limit() => {
-                return;
-            }
-            // The start-up silence would not cover such a grant. In a pair no lease depends on it.
-            requested if requested > self.grant_limit() && self.mode() == Mode::Majority => {
-                if report.leased && report.reaches.contains(self.me) {
-                    // A majority has such a timing, and the sender is ready to lead it.
-                    self.resign(out);
-                }
-                return;
-            }
-            requested => requested,
-        };
-        // A node that cannot receive the grant gains no lease from it, and would only delay its own expiry.
-        let two_way = hears_me || self.plants.has(Plant::OneWayCounts);
-        let is_excluded = self.peers.is_excluded(now, from)
-            || self.election.as_leader().is_some_and(|leader| leader.excluded().contains(from));
-        let (was_live, is_spared) = (self.is_live(now, from), self.spares_partner(is_excluded));
+        if requested >= EXTERNAL_GRANT {
+            return Some(EXTERNAL_GRANT);
+        }
+
+        // If this node restarted, its start-up silence would not cover a grant above the limit. That does not matter in
+        // a pair, where no lease depends on a grant.
+        let enforces_limit = self.mode() == Mode::Majority || self.plants.has(Plant::OtherFenceIsIgnored);
+        if enforces_limit && requested > self.grant_limit() {
+            return None;
+        }
+
+        Some(requested)
+    }
+
+    /// Handles a request for a longer grant than this node may give. The sender gets no reply.
+    fn on_excessive_request(&mut self, report: &Report, out: &mut Vec<Effect>) {
+        // If the sender has a lease all the same, a majority accepts its timing. This node cannot lead nodes whose
+        // heartbeats it ignores, so it makes way for one that can.
+        let can_lead_instead = report.leased && report.reaches.contains(self.me);
+        if can_lead_instead && !self.plants.has(Plant::OtherFenceIsIgnored) {
+            self.resign(out);
+        }
+    }
+
+    /// Gives or denies a grant of this length, and replies to the sender.
+    fn answer_heartbeat(
+        &mut self,
+        now: Instant,
+        heartbeat: Heartbeat,
+        length: Duration,
+        out: &mut Vec<Effect>,
+    ) {
+        let Heartbeat { from, number, term, .. } = heartbeat;
+        let incarnation = heartbeat.report.life;
+        let hears_me = heartbeat.sender_hears(self.me);
+        let is_excluded = self.is_excluded_by_leader(now, from);
+        let was_live = self.is_live(now, from);
+
+        // A revoked partner has kept its lease, and its clients. It may continue once it has joined the current term.
+        let is_spared = self.spares_partner(is_excluded);
         if is_spared && hears_me && term == self.term() {
             self.grants.reinstate(from);
         }
-        match self.grants.request(now, from, (report.life, number), length, two_way && !is_excluded) {
-            Verdict::Revoked if is_spared => self.reply(from, 0, report.life, out),
-            Verdict::Revoked => out.push(Effect::Send(from, Message::Over { life: report.life })),
-            Verdict::Denied => self.reply(from, 0, report.life, out),
-            Verdict::Superseded(incarnation) => self.reply(from, 0, incarnation, out),
-            Verdict::Reordered => self.reply(from, number, report.life, out),
+
+        // A node that cannot receive the grant gains no lease from it. The grant would only delay its expiry.
+        let is_two_way = hears_me || self.plants.has(Plant::OneWayCounts);
+        let is_eligible = is_two_way && !is_excluded;
+
+        match self.grants.request(now, from, (incarnation, number), length, is_eligible) {
+            Verdict::Revoked if is_spared => self.reply(from, DENIAL, incarnation, out),
+            Verdict::Revoked => out.push(Effect::Send(from, Message::Over { life: incarnation })),
+            Verdict::Denied => self.reply(from, DENIAL, incarnation, out),
+            Verdict::Superseded(later_incarnation) => self.reply(from, DENIAL, later_incarnation, out),
+            Verdict::Reordered => self.reply(from, number, incarnation, out),
             Verdict::Granted => {
                 if self.plants.has(Plant::GrantShrinks) {
                     self.grants.cut_short(from, now + with_drift(length));
                 }
-                self.reply(from, number, report.life, out);
+                self.reply(from, number, incarnation, out);
+
                 if self.mode() == Mode::Pair {
-                    self.compare_claims(from, was_live, &report);
+                    self.compare_claims(from, was_live, &heartbeat.report);
                 }
-                self.record_report(now, from, term, report, out);
-                let elapsed = now.since(self.heartbeats.sent_at);
-                if self.aligns_with(from) && elapsed.0 >= self.timing.heartbeat.0 / 2 {
-                    self.heartbeats.due = now;
-                }
+                self.record_report(now, from, term, heartbeat.report, out);
+                self.align_heartbeat(now, from);
             }
         }
     }
 
-    /// Replies to the heartbeat with this number. Number 0 grants nothing, but still carries the term and the digest.
-    pub(super) fn reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
-        let (term, knows) = (self.term(), self.peers.digest_of(to));
-        out.push(Effect::Send(to, Message::Answer { number, life: incarnation, term, knows }));
+    /// Whether the leader, which may be this node, forbids grants to `member`.
+    fn is_excluded_by_leader(&self, now: Instant, member: Member) -> bool {
+        self.peers.is_excluded(now, member)
+            || self.election.as_leader().is_some_and(|leader| leader.excluded().contains(member))
     }
 
-    /// Stores the report of a granted heartbeat. A leader acts on it if it was sent in the leader's term.
+    /// Sends a grant for the heartbeat with this number, or a denial if the number is [`DENIAL`]. Both carry the
+    /// current term, and the digest of the receiver's lists as this node knows them.
+    pub(super) fn reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
+        let term = self.term();
+        let known_digest = self.peers.digest_of(to);
+        out.push(Effect::Send(to, Message::Answer { number, life: incarnation, term, knows: known_digest }));
+    }
+
+    /// Passes the report of a granted heartbeat to the leader, if that is this node, and stores it.
     fn record_report(
         &mut self,
         now: Instant,
@@ -249,43 +409,71 @@ impl Leases {
         report: Report,
         out: &mut Vec<Effect>,
     ) {
-        let leader = self.election.as_leader_mut().filter(|leader| leader.leads_term(term));
-        let is_first = leader.as_ref().is_some_and(|leader| !leader.has_record_of(from));
-        let is_news = leader.is_some_and(|leader| leader.record_report(from, &report));
-        if self.mode() == Mode::Pair {
-            self.partner_reported(from, is_first);
-        }
-        let known = self.report_of(from);
-        let same_placement = known.is_some_and(|known| {
-            (known.leased, known.word) == (report.leased, report.word)
-                && (known.digest == report.digest || known.lists().same_placement_inputs(report.lists()))
-        });
-        let missed_restart = report.leased && known.is_some_and(|known| known.life != report.life);
-        if known != Some(&report) {
-            self.peers.set_report(from, report);
-        }
-        if missed_restart
-            && self.lapses.can_be_undone()
-            && !self.plants.has(Plant::PlacementOutlivesRestart)
-            && let Some(leader) = self.election.as_leader_mut()
+        // The leader relies only on reports from its own term. The sender of an earlier one may since have accepted an
+        // assignment from the previous leader.
+        let mut is_first_in_term = false;
+        let mut is_news_to_leader = false;
+        if let Some(leader) = self.election.as_leader_mut()
+            && leader.leads_term(term)
         {
-            // The placement was made for an earlier daemon, whose successor may be drained or unhealthy.
-            leader.clear_goal();
-            self.offers_changed += 1;
+            is_first_in_term = !leader.has_record_of(from);
+            is_news_to_leader = leader.record_report(from, &report);
         }
-        self.offers_changed += u64::from(!same_placement);
-        if is_news {
+
+        if self.mode() == Mode::Pair {
+            self.partner_reported(from, is_first_in_term);
+        }
+        self.store_report(from, report);
+
+        if is_news_to_leader {
             self.lead(now, out);
         }
     }
 
-    /// Whether this node sends its heartbeat right after the other's. Aligned heartbeats cause fewer wake-ups.
-    fn aligns_with(&self, other: Member) -> bool {
-        other < self.me && self.voters().len() <= ALIGNED_MAX
+    /// Replaces a node's stored report, and asks for a new placement if the differences matter to that.
+    fn store_report(&mut self, from: Member, report: Report) {
+        let previous = self.report_of(from);
+        let affects_placement = previous.is_none_or(|previous| !leads_to_same_placement(previous, &report));
+        let has_missed_restart =
+            report.leased && previous.is_some_and(|previous| previous.life != report.life);
+
+        if previous != Some(&report) {
+            self.peers.set_report(from, report);
+        }
+
+        // The leader has made its placement for an earlier daemon, whose successor may be drained or unhealthy.
+        if has_missed_restart
+            && self.lapses.can_be_undone()
+            && !self.plants.has(Plant::PlacementOutlivesRestart)
+            && let Some(leader) = self.election.as_leader_mut()
+        {
+            leader.clear_goal();
+            self.offers_changed += 1;
+        }
+
+        if affects_placement {
+            self.offers_changed += 1;
+        }
+    }
+
+    /// Lets a heartbeat of `peer` trigger this node's own, if at least half of the interval has passed.
+    fn align_heartbeat(&mut self, now: Instant, peer: Member) {
+        let half_interval = Duration(self.timing.heartbeat.0 / 2);
+        if self.aligns_with(peer) && now.since(self.heartbeats.sent_at) >= half_interval {
+            self.heartbeats.due = now;
+        }
     }
 }
 
+/// Whether two reports of one node agree in everything that placement depends on.
+fn leads_to_same_placement(previous: &Report, current: &Report) -> bool {
+    previous.leased == current.leased
+        && previous.word == current.word
+        && (previous.digest == current.digest || previous.lists().same_placement_inputs(current.lists()))
+}
+
 impl Heartbeats {
+    /// A schedule whose first heartbeat is due now.
     pub(super) const fn new(now: Instant) -> Self {
         Self { due: now, number: 0, sent_at: now, flags: 0 }
     }
@@ -302,14 +490,21 @@ impl Heartbeats {
         self.sent_at
     }
 
-    /// Reschedules the next heartbeat.
-    pub(super) const fn send_at(&mut self, at: Instant) {
-        self.due = at;
+    /// Reschedules the next heartbeat, to an earlier or a later time.
+    pub(super) const fn send_at(&mut self, due: Instant) {
+        self.due = due;
     }
 
-    /// Returns whether the flags changed.
+    /// Brings the next heartbeat forward, unless it is scheduled before `deadline` already.
+    pub(super) fn send_no_later_than(&mut self, deadline: Instant) {
+        self.due = self.due.min(deadline);
+    }
+
+    /// Sets the caller's flags. Returns whether they have changed.
     pub(super) const fn set_flags(&mut self, flags: u64) -> bool {
-        core::mem::replace(&mut self.flags, flags) != flags
+        let has_changed = self.flags != flags;
+        self.flags = flags;
+        has_changed
     }
 }
 
@@ -320,8 +515,8 @@ impl Heartbeats {
         shift.moment(&mut self.sent_at);
     }
 
-    pub(super) fn renumber(&mut self, heartbeats: Count, new: &mut Renumber<'_>) {
-        self.number = new(heartbeats, self.number);
+    pub(super) fn renumber(&mut self, heartbeats: Count, renumber: &mut Renumber<'_>) {
+        self.number = renumber(heartbeats, self.number);
     }
 }
 
@@ -334,16 +529,21 @@ mod tests {
     use super::super::{Config, Input, Plants};
     use super::*;
 
-    /// The time between a heartbeat and the next, if a change follows the first immediately, and then a grant.
-    fn spacing(addresses: u32, timing: Timing) -> Duration {
+    /// The time between the first two heartbeats of a node, if it has a change to report right after the first.
+    fn spacing(address_count: u32, timing: Timing) -> Duration {
         let voters = [0, 1, 2].map(Member).into();
         let config =
             Config { me: Member(0), voters, timing, life: 1, pairs: false, plants: Plants::default() };
+        let mut leases = Leases::new(config, Instant::START);
+        let mut out = Vec::new();
         let now = Instant::START + Duration::from_secs(10);
-        let (mut leases, mut out) = (Leases::new(config, Instant::START), Vec::new());
-        let offers = (0..addresses).map(|number| Ipv4Addr::from_bits(number).into()).collect();
+
+        // The node sends its first heartbeat.
+        let offers = (0..address_count).map(|number| Ipv4Addr::from_bits(number).into()).collect();
         leases.offer(now, &Lists { offers, ..Lists::default() });
         leases.handle(now, Input::Wake, &mut out);
+
+        // Its flags change, and then the grants for the first heartbeat arrive.
         leases.set_flags(now, 1);
         leases.handle(now, Input::Wake, &mut out);
         for voter in [Member(1), Member(2)] {
@@ -351,6 +551,7 @@ mod tests {
             leases.handle(now, Input::Heard(voter, grant), &mut out);
         }
         assert!(leases.lease_end().is_some());
+
         while leases.heartbeats.number() == 1 {
             leases.handle(leases.next_deadline().max(now), Input::Wake, &mut out);
         }
@@ -362,6 +563,7 @@ mod tests {
         assert_eq!(spacing(500, Timing::NORMAL), Duration::ZERO);
         assert_eq!(spacing(1_000, Timing::NORMAL), Duration::from_millis(3));
         assert_eq!(spacing(5_000, Timing::NORMAL), Duration::from_millis(15));
+
         let retry = Duration::from_millis(2);
         assert_eq!(spacing(5_000, Timing { retry, ..Timing::NORMAL }), retry);
     }

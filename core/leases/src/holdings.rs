@@ -1,4 +1,23 @@
-//! The addresses of this node: its assignment, how far the host has followed it, and what heartbeats report of both.
+//! This node's addresses: its assignment, how far the host has followed it, and what heartbeats report of both.
+//!
+//! An *assignment* is the complete set of addresses that the leader allows one incarnation of this node to hold. The
+//! node releases every other address at once. It acquires the assigned ones while it has a lease, and if the caller
+//! requires that, only after the caller has *admitted* each. The host adds and removes addresses asynchronously:
+//!
+//! ```text
+//! (absent) ──► Acquiring ──► Held ──► Releasing ──► (absent)
+//!                  ▲          │           ▲
+//!                  └──────── Kept ────────┘
+//! ```
+//!
+//! An address can also be released while it is being acquired. A *kept* address has stayed on the host after the end of
+//! a lease, silenced by the *fence*: see [`lapse`](super::lapse).
+//!
+//! This file's part of the guarantee:
+//!
+//! - A node accepts only a current assignment, and only while it has a lease ([`Leases::on_assignment`]).
+//! - Heartbeats name an address until the host has removed it, or the fence has surely silenced it
+//!   ([`Holdings::publish`]). The leader waits for that before it assigns the address to another node.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -13,126 +32,163 @@ use super::message::{Addresses, Lists, Term};
 use super::relative::{Count, Renumber, Shift};
 use super::{Effect, Leases, Member, Mode, Plant};
 
+/// This node's assignment, and the addresses on its host.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Holdings {
-    /// The addresses of the last assignment accepted.
+    /// The addresses of the last assignment that this node accepted.
     assigned: Addresses,
     /// That assignment's number; 0 if none was accepted in this term and incarnation.
-    assignment: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "assignment"))]
+    assignment_number: u64,
+    /// The state of each address that the host has or may have.
     hosted: Hosted,
     /// The assigned addresses that were [admitted](super::admission), and have not been acquired yet.
     #[cfg_attr(feature = "serde", serde(default))]
     admitted: Addresses,
-    /// The addresses that heartbeats report as coming although the host has them.
+    /// The addresses that heartbeats report as not acquired yet, even if the host has them.
     unverified: Addresses,
-    /// Whether an assigned address may be missing from `hosted`.
-    incomplete: bool,
+    /// Whether there may be an assigned address to acquire. This saves comparing both sets at every renewal.
+    #[cfg_attr(feature = "serde", serde(alias = "incomplete"))]
+    may_have_missing: bool,
+    /// Whether the last call of [`Self::acquire`] was limited to admitted addresses.
     #[cfg_attr(feature = "serde", serde(default))]
     awaits_admission: bool,
     /// The addresses that were being released when the last lease ended.
     fenced: Addresses,
-    /// When the fence has surely cut those off.
+    /// When the fence has surely silenced `fenced`; [`Instant::NEVER`] if this node is not waiting for the fence.
     fenced_at: Instant,
-    /// When the kept addresses are released.
+    /// When the kept addresses are released. It has no meaning while there are none.
     kept_until: Instant,
-    /// Whether heartbeats omit the kept addresses: the fence has cut them off, and there is no lease to serve them with.
+    /// Whether heartbeats omit the kept addresses: the fence has silenced them, and there is no lease to serve them
+    /// with.
     kept_omitted: bool,
-    /// Counts changes of `assigned` and `hosted`.
+    /// Counts the changes of everything from which `published` is computed.
     changes: u64,
-    /// The lists for heartbeats, and the value of `changes` that they reflect.
+    /// The address lists for heartbeats.
     published: Digested,
+    /// The value of `changes` that `published` reflects.
     published_changes: u64,
 }
 
 /// An assignment as received from the leader.
 pub(super) struct Assignment {
+    /// The leader's term.
     pub(super) term: Term,
-    /// The incarnation that it is meant for.
+    /// The incarnation of this node that it is meant for.
     pub(super) incarnation: u64,
-    /// The receiver's last heartbeat that the leader had seen.
+    /// The number of this node's last heartbeat that the leader had granted.
     pub(super) heartbeat: u64,
+    /// Increases with each assignment of that leader.
     pub(super) number: u64,
     pub(super) addresses: Addresses,
 }
 
 impl Leases {
-    /// Addresses that the host has on or is to put on, those that are to go included.
+    /// The addresses that the host has or is adding, including those that it has yet to remove.
     pub(crate) fn hosted_addresses(&self) -> impl Iterator<Item = IpAddr> {
         self.holdings.hosted.iter().map(|(address, _)| address)
     }
 
-    /// Changes whenever this node may have lost its addresses with its lease.
-    pub const fn incarnation(&self) -> u64 {
-        self.incarnation
-    }
-
-    /// Sets whether an address is reported as coming even once the host has added it. Returns whether that is a change.
+    /// Sets whether heartbeats report an address as not acquired yet, even once the host has added it. Returns whether
+    /// that is a change.
     pub fn set_unverified(&mut self, now: Instant, address: IpAddr, is_unverified: bool) -> bool {
-        let Holdings { unverified, changes, .. } = &mut self.holdings;
-        let differs = if is_unverified { unverified.insert(address) } else { unverified.remove(&address) };
-        if differs {
-            *changes += 1;
+        let unverified = &mut self.holdings.unverified;
+        let has_changed =
+            if is_unverified { unverified.insert(address) } else { unverified.remove(&address) };
+
+        if has_changed {
+            self.holdings.changes += 1;
             self.heartbeats.send_at(now);
         }
-        differs
+        has_changed
     }
 
-    /// This node is about to exit: it gives up its assignment, and takes every later one for empty. Heartbeats name each
-    /// address until the host has removed it.
+    /// Prepares this node to exit: it gives up its assignment, and treats every later one as empty. Heartbeats name
+    /// each address until the host has removed it.
     pub fn retire(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.is_retired = true;
+
         if !self.holdings.assigned.is_empty() {
-            self.holdings.accept(self.holdings.assignment, Addresses::new(), out);
+            self.holdings.accept(self.holdings.assignment_number, Addresses::new(), out);
             self.heartbeats.send_at(now);
         }
     }
 
-    /// Whether another node has answered a heartbeat that had this node's present lists.
+    /// Whether `peer` has answered a heartbeat that had this node's current address lists.
     #[must_use]
-    pub fn has_answered_lists(&self, other: Member) -> bool {
-        let Holdings { changes, published, published_changes, .. } = &self.holdings;
-        published_changes == changes && self.peers.has_acknowledged(other, published.digest)
+    pub fn has_answered_lists(&self, peer: Member) -> bool {
+        self.holdings.is_published() && self.peers.has_acknowledged(peer, self.holdings.published.digest)
     }
 
-    /// Accepts an assignment unless it is stale or this node has no lease.
+    /// Accepts an assignment, unless it is stale or this node may not serve.
     pub(super) fn on_assignment(&mut self, now: Instant, assignment: Assignment, out: &mut Vec<Effect>) {
-        let Assignment { term, incarnation, heartbeat, number, addresses } = assignment;
-        let stale = incarnation != self.incarnation
-            || self.lease.began_after(heartbeat)
-            || (term == self.term() && number <= self.holdings.assignment);
-        if term < self.term() || (stale && !self.plants.has(Plant::LateOrderObeyed)) {
+        // A later leader may rely on this node's report, so an earlier one must not change its addresses any more.
+        if assignment.term < self.term() {
             return;
         }
-        self.observe_term(term);
+        if self.is_stale_assignment(&assignment) && !self.plants.has(Plant::LateOrderObeyed) {
+            return;
+        }
+
+        // The assignment shows that there is a leader, even if this node cannot accept it.
+        self.observe_term(assignment.term);
         self.election.leader_is_active();
         self.end_campaign_backoff(now);
-        // Without a lease an assignment is neither accepted nor kept for later.
-        if self.external.is_active()
-            || self.defers_to_foreign_list(now)
-            || self.may_have_forgotten_a_term(now)
-            || !self.has_lease(now) && !self.plants.has(Plant::EarlyOrderKept)
-        {
+
+        if !self.may_accept_assignment(now) {
             return;
         }
+
+        let Assignment { number, addresses, .. } = assignment;
         if self.is_retired && !addresses.is_empty() {
-            // It is still acknowledged, or the leader would count its addresses as held until the lease has expired. But not
-            // at once: a leader that insists would answer each acknowledgement with the same assignment.
+            // This node still acknowledges the assignment, or the leader would count its addresses as held until the
+            // lease has expired. It does not do so at once, because the leader may answer with the same assignment each
+            // time.
             self.holdings.accept(number, Addresses::new(), out);
-            let due = self.heartbeats.due().min(now + self.timing.retry);
-            return self.heartbeats.send_at(due);
+            self.heartbeats.send_no_later_than(now + self.timing.retry);
+            return;
         }
+
+        // The partner in a pair can consent to an added address only by answering a heartbeat that names it.
         if self.pair.requires_admission && difference(&addresses, &self.holdings.assigned).next().is_some() {
             self.pair.assigned_after = self.heartbeats.number();
         }
         self.holdings.accept(number, addresses, out);
-        // The heartbeat is the acknowledgement.
+
+        // The next heartbeat is the acknowledgement.
         self.heartbeats.send_at(now);
         self.acquire_assigned(now, out);
     }
 
-    /// Whether the previous daemon may have voted for a later leader, which still trusts the report in that vote. Any
-    /// quorum of the other voters includes one that knows that leader's term, and passes it on with its grant.
+    /// Whether the leader may have given the addresses of an assignment to another node since it sent it.
+    fn is_stale_assignment(&self, assignment: &Assignment) -> bool {
+        let is_for_other_incarnation = assignment.incarnation != self.incarnation;
+        let predates_lease = self.lease.began_after(assignment.heartbeat);
+        let is_overtaken =
+            assignment.term == self.term() && assignment.number <= self.holdings.assignment_number;
+
+        is_for_other_incarnation || predates_lease || is_overtaken
+    }
+
+    /// Whether this node is in a state to follow the leader's assignments.
+    fn may_accept_assignment(&self, now: Instant) -> bool {
+        if self.external.is_active()
+            || self.defers_to_foreign_list(now)
+            || self.may_have_forgotten_a_term(now)
+        {
+            return false;
+        }
+
+        // A node without a lease does not keep an assignment for later: the leader may revoke it in the meantime.
+        self.has_lease(now) || self.plants.has(Plant::EarlyOrderKept)
+    }
+
+    /// Whether this node's previous daemon may have voted for a later leader than this one knows.
+    ///
+    /// That leader would still trust the report in the vote, so this node must not follow an earlier one. The doubt
+    /// ends with the start-up silence, or when a quorum of *other* voters has granted: one of them knows the later
+    /// term, and has passed it on with its grant.
     fn may_have_forgotten_a_term(&self, now: Instant) -> bool {
         self.is_quarantined(now)
             && self.mode() == Mode::Majority
@@ -140,55 +196,91 @@ impl Leases {
             && !self.plants.has(Plant::RestartedVoterObeys)
     }
 
-    /// Acquires the assigned addresses if this node has a lease. One that is still being released is acquired again
-    /// once that has completed.
+    /// Acquires the assigned addresses that the host lacks, if this node has a lease.
     pub(super) fn acquire_assigned(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        // What waits to be admitted is acquired once this node is the only voter.
-        let is_due = self.holdings.incomplete || self.holdings.awaits_admission && !self.needs_admission();
-        if is_due && self.lease.is_held() && self.has_lease(now) {
+        // Addresses that have waited for admission no longer need it once this node is the only voter.
+        let may_have_work =
+            self.holdings.may_have_missing || (self.holdings.awaits_admission && !self.needs_admission());
+
+        if may_have_work && self.holds_unexpired_lease(now) {
             self.holdings.acquire(self.needs_admission(), out);
         }
     }
 
-    /// The host has removed an address. Thousands may follow one by one, so the others are visited only if they may be due.
-    pub(super) fn on_released(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
-        let (needs_admission, has_lease) =
-            (self.needs_admission(), self.lease.is_held() && self.has_lease(now));
-        let holdings = &mut self.holdings;
-        let was_complete = !holdings.incomplete && holdings.awaits_admission == needs_admission;
-        // The leader ignores a manual move to this node while it releases the address.
-        self.offers_changed += u64::from(holdings.lists().wants.contains(&address));
-        if !holdings.released(address) {
+    /// Handles the news that the host has added an address.
+    pub(super) fn on_acquired(&mut self, now: Instant, address: IpAddr) {
+        if self.holdings.state(address) != Some(State::Acquiring) {
             return;
         }
-        if !(was_complete && has_lease && holdings.any(State::Releasing)) {
-            return self.acquire_assigned(now, out);
-        }
-        holdings.incomplete = false;
-        if holdings.admitted.remove(&address) || !needs_admission {
-            holdings.hosted.set(address, State::Acquiring);
-            holdings.changes += 1;
-            out.push(Effect::PutOn(address));
+        self.holdings.mark_held(address);
+
+        // One heartbeat reports a whole batch of addresses.
+        if !self.holdings.any(State::Acquiring) {
+            self.heartbeats.send_at(now);
         }
     }
 
-    /// Releases every address, unless an external mechanism places them.
+    /// Handles the news that the host has removed an address.
+    pub(super) fn on_released(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
+        // The leader has ignored a manual move of the address to this node during the release, and must now place
+        // again.
+        if self.holdings.lists().wants.contains(&address) {
+            self.offers_changed += 1;
+        }
+
+        self.holdings.mark_removed(address);
+        self.acquire_after_release(now, address, out);
+
+        // The next holder is waiting for the report. One heartbeat reports a whole batch of addresses.
+        if !self.is_releasing() {
+            self.heartbeats.send_at(now);
+        }
+    }
+
+    /// Acquires what has waited for the removal of an address: that address itself, if it is assigned again, and the
+    /// kept addresses, if it was the last to be removed.
+    fn acquire_after_release(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
+        let is_assigned = self.holdings.assigned.contains(&address);
+        let unblocks_kept = self.holdings.any(State::Kept) && !self.is_releasing();
+        if !is_assigned && !unblocks_kept {
+            return;
+        }
+
+        // Thousands of removals may follow one by one, and comparing all addresses each time would be quadratic. So
+        // while more are to come and nothing else is missing, this node considers only this address.
+        let needs_admission = self.needs_admission();
+        let is_only_one_missing =
+            !self.holdings.may_have_missing && self.holdings.awaits_admission == needs_admission;
+        if is_only_one_missing && self.is_releasing() && self.holds_unexpired_lease(now) {
+            let was_admitted = self.holdings.admitted.remove(&address);
+            if was_admitted || !needs_admission {
+                self.holdings.start_acquiring(address, out);
+            }
+        } else {
+            self.holdings.may_have_missing = true;
+            self.acquire_assigned(now, out);
+        }
+    }
+
+    /// Releases every address that this node serves, unless an external mechanism places them.
     pub(super) fn release_all(&mut self, out: &mut Vec<Effect>) {
         if !self.external.is_active() {
-            self.holdings.release(self.holdings.serving().collect(), out);
+            let served = self.holdings.serving().collect();
+            self.holdings.release(served, out);
         }
     }
 }
 
+/// Construction and queries.
 impl Holdings {
     pub(super) fn new() -> Self {
         Self {
             assigned: Addresses::new(),
-            assignment: 0,
+            assignment_number: 0,
             hosted: Hosted::default(),
             admitted: Addresses::new(),
             unverified: Addresses::new(),
-            incomplete: false,
+            may_have_missing: false,
             awaits_admission: false,
             fenced: Addresses::new(),
             fenced_at: Instant::NEVER,
@@ -200,19 +292,28 @@ impl Holdings {
         }
     }
 
-    pub(super) const fn assignment(&self) -> u64 {
-        self.assignment
+    pub(super) const fn assigned(&self) -> &Addresses {
+        &self.assigned
+    }
+
+    pub(super) const fn assignment_number(&self) -> u64 {
+        self.assignment_number
+    }
+
+    pub(super) const fn admitted(&self) -> &Addresses {
+        &self.admitted
     }
 
     pub(super) const fn changes(&self) -> u64 {
         self.changes
     }
 
+    /// The state of an address; `None` if the host does not have it.
     pub(super) fn state(&self, address: IpAddr) -> Option<State> {
         self.hosted.get(address)
     }
 
-    /// How many addresses this node offers, or the host has if those are more.
+    /// How many addresses this node offers, or how many the host has if those are more.
     pub(super) fn address_count(&self) -> usize {
         self.lists().offers.len().max(self.hosted.len())
     }
@@ -227,105 +328,241 @@ impl Holdings {
         self.hosted.iter().filter(|(_, state)| state.is_served()).map(|(address, _)| address)
     }
 
+    /// The addresses that the host has yet to remove.
+    pub(super) fn releasing(&self) -> impl Iterator<Item = IpAddr> {
+        self.hosted.all_in(State::Releasing)
+    }
+
     /// Whether any of these addresses is assigned to this node.
     pub(super) fn overlaps(&self, addresses: &Addresses) -> bool {
         addresses.iter().any(|address| self.assigned.contains(address))
     }
 
+    /// Checks the invariants.
+    pub(super) fn check(&self) {
+        self.hosted.check();
+
+        let served_but_unassigned = difference(self.serving(), self.assigned.iter().copied()).next();
+        assert!(served_but_unassigned.is_none(), "only assigned addresses are served");
+
+        if self.is_published() {
+            assert!(self.lists().holds == self.assigned, "heartbeats report the current assignment");
+        }
+    }
+}
+
+/// The address lists that heartbeats report.
+impl Holdings {
     /// The lists as last published.
     pub(super) const fn lists(&self) -> &Arc<Lists> {
         &self.published.lists
     }
 
+    /// A value that changes whenever the lists are computed again: the count of changes that they reflect, and their
+    /// digest.
+    pub(super) const fn revision(&self) -> (u64, u64) {
+        (self.published_changes, self.published.digest)
+    }
+
+    /// Whether the published lists are up to date.
+    const fn is_published(&self) -> bool {
+        self.published_changes == self.changes
+    }
+
     /// Brings the lists up to date and returns them.
     pub(super) fn publish(&mut self) -> Digested {
-        if core::mem::replace(&mut self.published_changes, self.changes) != self.changes {
-            let assigned = || self.assigned.iter().copied();
-            let served = difference(self.hosted.all_in(State::Held), self.unverified.iter().copied());
-            let coming = difference(assigned(), served).collect();
-            let reported =
-                self.hosted.iter().filter(|(_, state)| *state != State::Kept || !self.kept_omitted);
-            let hosted = reported.map(|(address, _)| address);
-            let leaving = difference(hosted, assigned()).collect();
-            let holds = self.assigned.clone();
-            self.published = Digested::new(Lists { holds, coming, leaving, ..Lists::clone(self.lists()) });
+        if !self.is_published() {
+            self.published = Digested::new(self.current_lists());
+            self.published_changes = self.changes;
         }
         self.published.clone()
     }
 
-    /// Publishes which addresses this node can serve. Returns whether that changed.
-    pub(super) fn offer(&mut self, could: &Lists) -> bool {
-        let known = &**self.lists();
-        let changed = (&known.offers, &known.refused, &known.failed, &known.wants, &known.checks)
-            != (&could.offers, &could.refused, &could.failed, &could.wants, &could.checks)
-            || known.useless != could.useless
-            || known.cut_off != could.cut_off;
-        if changed {
-            let Lists { holds, coming, leaving, .. } = known.clone();
-            self.published = Digested::new(Lists { holds, coming, leaving, ..could.clone() });
-        }
-        changed
+    /// Computes the lists. Every address that may answer on the host is either in `holds` or in `leaving`.
+    fn current_lists(&self) -> Lists {
+        let ready = difference(self.hosted.all_in(State::Held), self.unverified.iter().copied());
+        let coming = difference(self.assigned.iter().copied(), ready).collect();
+
+        let reported = self
+            .hosted
+            .iter()
+            .filter(|(_, state)| *state != State::Kept || !self.kept_omitted)
+            .map(|(address, _)| address);
+        let leaving = difference(reported, self.assigned.iter().copied()).collect();
+
+        Lists { holds: self.assigned.clone(), coming, leaving, ..Lists::clone(self.lists()) }
     }
 
-    /// The host has added an address. Returns whether that was awaited.
-    pub(super) fn acquired(&mut self, address: IpAddr) -> bool {
-        let awaited = self.state(address) == Some(State::Acquiring);
-        if awaited {
-            self.hosted.set(address, State::Held);
+    /// Publishes which addresses this node can serve, and how well. Returns whether that has changed.
+    pub(super) fn offer(&mut self, offered: &Lists) -> bool {
+        let published: &Lists = self.lists();
+        let is_unchanged = published.offers == offered.offers
+            && published.refused == offered.refused
+            && published.failed == offered.failed
+            && published.wants == offered.wants
+            && published.checks == offered.checks
+            && published.useless == offered.useless
+            && published.cut_off == offered.cut_off;
+        if is_unchanged {
+            return false;
+        }
+
+        let Lists { holds, coming, leaving, .. } = published.clone();
+        self.published = Digested::new(Lists { holds, coming, leaving, ..offered.clone() });
+        true
+    }
+}
+
+/// Following assignments.
+impl Holdings {
+    /// Makes an assignment the current one, and releases the addresses that it lacks.
+    fn accept(&mut self, number: u64, addresses: Addresses, out: &mut Vec<Effect>) {
+        self.assignment_number = number;
+        if self.assigned != addresses {
+            self.assigned = addresses;
+            self.may_have_missing = true;
             self.changes += 1;
         }
-        awaited
+
+        self.release_unassigned(out);
+
+        // The first assignment after a lapse decides which of the kept addresses this node gets back.
+        if self.any(State::Kept) {
+            let lost = self.hosted.all_in(State::Kept).filter(|address| !self.assigned.contains(address));
+            self.release(lost.collect(), out);
+        }
     }
 
-    /// The host has removed an address. Returns whether it has to be acquired again, or kept addresses were waiting for that.
-    pub(super) fn released(&mut self, address: IpAddr) -> bool {
+    /// Forgets the assignment's number, because another leader numbers them from now on. The addresses stay.
+    pub(super) const fn reset_assignment_number(&mut self) {
+        self.assignment_number = 0;
+    }
+
+    /// Starts a new incarnation, which releases all served addresses unless it `keeps_addresses`.
+    pub(super) fn restart(&mut self, keeps_addresses: bool, out: &mut Vec<Effect>) {
+        if !keeps_addresses {
+            self.assigned.clear();
+        }
+        self.assignment_number = 0;
+        self.changes += 1;
+
+        self.release_unassigned(out);
+    }
+
+    /// Treats exactly these addresses as assigned and held, because an external mechanism has placed them. If
+    /// `has_mode_changed`, that counts as a change even if the addresses are the same.
+    pub(super) fn adopt(&mut self, held: Addresses, has_mode_changed: bool) {
+        if self.assigned != held || has_mode_changed {
+            self.changes += 1;
+        }
+
+        self.hosted = held.iter().map(|address| (*address, State::Held)).collect();
+        self.assigned = held;
+        self.may_have_missing = true;
+    }
+
+    /// Lets the next [`Self::acquire`] take the `admitted` addresses, and releases the `withdrawn` ones although they
+    /// stay assigned.
+    pub(super) fn admit(&mut self, admitted: &[IpAddr], withdrawn: &[IpAddr], out: &mut Vec<Effect>) {
+        let missing = admitted
+            .iter()
+            .copied()
+            .filter(|address| self.assigned.contains(address) && !self.hosted.is_served(*address));
+        self.admitted.extend(missing);
+        self.may_have_missing = true;
+
+        for address in withdrawn {
+            self.admitted.remove(address);
+        }
+        let served = withdrawn.iter().copied().filter(|address| self.hosted.is_served(*address)).collect();
+        self.release(served, out);
+    }
+
+    /// Asks the host to add the assigned addresses that it lacks. The caller has checked the lease.
+    fn acquire(&mut self, needs_admission: bool, out: &mut Vec<Effect>) {
+        self.may_have_missing = false;
+        self.awaits_admission = needs_admission;
+        if needs_admission && self.admitted.is_empty() {
+            return;
+        }
+
+        // An address that is being released counts as present, so it is acquired again only after its removal. Kept
+        // addresses may answer again only once those that were not assigned have left the host.
+        let may_resume_kept = !self.any(State::Releasing);
+        let present = self
+            .hosted
+            .iter()
+            .filter(|(_, state)| *state != State::Kept || !may_resume_kept)
+            .map(|(address, _)| address);
+        let missing: Vec<IpAddr> = difference(self.assigned.iter().copied(), present)
+            .filter(|address| !needs_admission || self.admitted.contains(address))
+            .collect();
+
+        for address in missing {
+            self.start_acquiring(address, out);
+        }
+
+        // An admission is good for one acquisition.
+        self.admitted = difference(self.admitted.iter().copied(), self.serving()).collect();
+    }
+
+    fn start_acquiring(&mut self, address: IpAddr, out: &mut Vec<Effect>) {
+        self.hosted.set(address, State::Acquiring);
+        self.changes += 1;
+        out.push(Effect::PutOn(address));
+    }
+
+    fn mark_held(&mut self, address: IpAddr) {
+        self.hosted.set(address, State::Held);
+        self.changes += 1;
+    }
+
+    /// Releases the served addresses that the assignment lacks, and withdraws the admission of any that it lacks.
+    fn release_unassigned(&mut self, out: &mut Vec<Effect>) {
+        self.admitted.retain(|address| self.assigned.contains(address));
+
+        let unassigned = difference(self.serving(), self.assigned.iter().copied()).collect();
+        self.release(unassigned, out);
+    }
+
+    /// Asks the host to remove these addresses.
+    fn release(&mut self, addresses: Vec<IpAddr>, out: &mut Vec<Effect>) {
+        for address in addresses {
+            self.hosted.set(address, State::Releasing);
+            self.changes += 1;
+            out.push(Effect::TakeOff(address));
+        }
+    }
+
+    fn mark_removed(&mut self, address: IpAddr) {
         self.hosted.remove(address);
         self.fenced.remove(&address);
         self.changes += 1;
-        let acquires =
-            self.assigned.contains(&address) || self.any(State::Kept) && !self.any(State::Releasing);
-        self.incomplete |= acquires;
-        acquires
     }
 
-    pub(super) fn add_leftovers(&mut self, left: &[IpAddr]) {
-        for address in left {
+    /// Records addresses that an earlier daemon left on the host, and that the caller is removing.
+    pub(super) fn add_leftovers(&mut self, leftovers: &[IpAddr]) {
+        for address in leftovers {
             self.hosted.set(*address, State::Releasing);
         }
         self.changes += 1;
     }
+}
 
-    /// Treats exactly these addresses as assigned and held. `changed` counts a change even if they are the same.
-    pub(super) fn adopt(&mut self, held: Addresses, changed: bool) {
-        self.hosted = held.iter().map(|address| (*address, State::Held)).collect();
-        self.incomplete = true;
-        self.changes += u64::from(self.assigned != held || changed);
-        self.assigned = held;
-    }
-
-    /// Another leader numbers the assignments from now on. The addresses stay.
-    pub(super) const fn reset_assignment_number(&mut self) {
-        self.assignment = 0;
-    }
-
-    /// A new incarnation starts, without addresses unless `keep` is set.
-    pub(super) fn restart(&mut self, keep: bool, out: &mut Vec<Effect>) {
-        if !keep {
-            self.assigned.clear();
-        }
-        self.assignment = 0;
-        self.changes += 1;
-        self.release_unassigned(out);
-    }
-
-    /// The lease has lapsed: the held addresses are no longer served, but stay on the host until `until` at the latest.
+/// After the end of a lease.
+impl Holdings {
+    /// Stops serving the held addresses, but keeps them on the host until `until` at the latest.
     pub(super) fn keep(&mut self, until: Instant, out: &mut Vec<Effect>) {
+        // A second lapse must not extend the time of addresses that are kept already.
         if !self.any(State::Kept) {
             self.kept_until = until;
         }
-        for address in self.hosted.all_in(State::Held).collect::<Vec<_>>() {
+
+        let held: Vec<IpAddr> = self.hosted.all_in(State::Held).collect();
+        for address in held {
             self.hosted.set(address, State::Kept);
             self.changes += 1;
+            // The caller sees from `Leases::keeps` that it must leave the address in the kernel.
             out.push(Effect::TakeOff(address));
         }
     }
@@ -335,127 +572,56 @@ impl Holdings {
         self.any(State::Kept).then_some(self.kept_until)
     }
 
+    /// Asks the host to remove the kept addresses.
     pub(super) fn release_kept(&mut self, out: &mut Vec<Effect>) {
         let kept: Vec<IpAddr> = self.hosted.all_in(State::Kept).collect();
-        if self.fenced_at != Instant::NEVER {
+
+        // A fence that is about to act silences these too.
+        let is_fence_expected = self.fenced_at != Instant::NEVER;
+        if is_fence_expected {
             self.fenced.extend(kept.iter().copied());
         }
+
         self.release(kept, out);
     }
 
-    /// Treats the kept addresses as assigned. Only a planted bug does this.
+    /// Treats the kept addresses as assigned. Only a planted bug calls this.
     pub(super) fn revive_kept(&mut self) {
         self.assigned = self.hosted.all_in(State::Kept).collect();
-        self.incomplete = true;
+        self.may_have_missing = true;
     }
 
-    /// The lease has ended: the fence cuts off what is being released by this time, even if the host never reports it.
-    pub(super) fn expect_fence(&mut self, at: Instant) {
-        (self.fenced, self.fenced_at) = (self.releasing().collect(), at);
+    /// Records that the fence will have silenced the addresses that are being released by `deadline`, even if the host
+    /// never reports their removal.
+    pub(super) fn expect_fence(&mut self, deadline: Instant) {
+        self.fenced = self.releasing().collect();
+        self.fenced_at = deadline;
     }
 
-    /// A new lease has reached the fence, possibly before it acted.
+    /// Stops relying on the fence, because a new lease may have reached it before it acted.
     pub(super) const fn cancel_fence(&mut self) {
         self.fenced_at = Instant::NEVER;
-        if core::mem::replace(&mut self.kept_omitted, false) {
+
+        // Heartbeats name the kept addresses again, so that the leader can give them back to this node.
+        if self.kept_omitted {
+            self.kept_omitted = false;
             self.changes += 1;
         }
     }
 
-    /// Counts fenced addresses as released once the fence has surely acted.
+    /// Counts the fenced addresses as released once the fence has surely acted.
     pub(super) fn poll_fence(&mut self, now: Instant) {
-        if now >= self.fenced_at {
-            self.fenced_at = Instant::NEVER;
-            for address in core::mem::take(&mut self.fenced) {
-                self.hosted.remove(address);
-            }
-            self.kept_omitted = self.any(State::Kept);
-            self.incomplete = true;
-            self.changes += 1;
-        }
-    }
-
-    pub(super) fn check(&self) {
-        self.hosted.check();
-        assert!(
-            difference(self.serving(), self.assigned.iter().copied()).next().is_none(),
-            "only assigned addresses are served"
-        );
-        assert!(
-            self.published_changes != self.changes || self.lists().holds == self.assigned,
-            "heartbeats report the current assignment"
-        );
-    }
-
-    fn accept(&mut self, number: u64, addresses: Addresses, out: &mut Vec<Effect>) {
-        self.assignment = number;
-        if self.assigned != addresses {
-            self.assigned = addresses;
-            self.incomplete = true;
-            self.changes += 1;
-        }
-        self.release_unassigned(out);
-        if self.any(State::Kept) {
-            let lost = self.hosted.all_in(State::Kept).filter(|address| !self.assigned.contains(address));
-            self.release(lost.collect(), out);
-        }
-    }
-
-    pub(super) fn admit(&mut self, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
-        let is_served = |address: &IpAddr| self.hosted.get(*address).is_some_and(State::is_served);
-        self.admitted
-            .extend(acquire.iter().copied().filter(|one| self.assigned.contains(one) && !is_served(one)));
-        release.iter().for_each(|address| _ = self.admitted.remove(address));
-        self.incomplete = true;
-        self.release(release.iter().copied().filter(is_served).collect(), out);
-    }
-
-    pub(super) const fn assigned(&self) -> &Addresses {
-        &self.assigned
-    }
-
-    pub(super) const fn admitted(&self) -> &Addresses {
-        &self.admitted
-    }
-
-    pub(super) fn releasing(&self) -> impl Iterator<Item = IpAddr> {
-        self.hosted.all_in(State::Releasing)
-    }
-
-    pub(super) const fn revision(&self) -> (u64, u64) {
-        (self.published_changes, self.published.digest)
-    }
-
-    fn acquire(&mut self, needs_admission: bool, out: &mut Vec<Effect>) {
-        (self.incomplete, self.awaits_admission) = (false, needs_admission);
-        if needs_admission && self.admitted.is_empty() {
+        if now < self.fenced_at {
             return;
         }
-        // Kept addresses answer again only once those that were not assigned have left the host.
-        let resumes = !self.any(State::Releasing);
-        let present = self.hosted.iter().filter(|(_, state)| *state != State::Kept || !resumes);
-        let missing = difference(self.assigned.iter().copied(), present.map(|(address, _)| address));
-        for address in
-            missing.filter(|one| !needs_admission || self.admitted.contains(one)).collect::<Vec<_>>()
-        {
-            self.hosted.set(address, State::Acquiring);
-            self.changes += 1;
-            out.push(Effect::PutOn(address));
-        }
-        self.admitted = difference(self.admitted.iter().copied(), self.serving()).collect();
-    }
 
-    fn release_unassigned(&mut self, out: &mut Vec<Effect>) {
-        self.admitted.retain(|address| self.assigned.contains(address));
-        self.release(difference(self.serving(), self.assigned.iter().copied()).collect(), out);
-    }
-
-    fn release(&mut self, addresses: Vec<IpAddr>, out: &mut Vec<Effect>) {
-        for address in addresses {
-            self.hosted.set(address, State::Releasing);
-            self.changes += 1;
-            out.push(Effect::TakeOff(address));
+        self.fenced_at = Instant::NEVER;
+        for address in core::mem::take(&mut self.fenced) {
+            self.hosted.remove(address);
         }
+        self.kept_omitted = self.any(State::Kept);
+        self.may_have_missing = true;
+        self.changes += 1;
     }
 }
 
@@ -465,11 +631,13 @@ impl Holdings {
         shift.moment(&mut self.fenced_at);
         self.kept_until = self.kept_until().unwrap_or(Instant::NEVER);
         shift.moment(&mut self.kept_until);
+
         // It only matters whether the published lists are out of date.
-        (self.changes, self.published_changes) = (u64::from(self.changes != self.published_changes), 0);
+        self.changes = if self.is_published() { 0 } else { 1 };
+        self.published_changes = 0;
     }
 
-    pub(super) fn renumber(&mut self, leader: Member, new: &mut Renumber<'_>) {
-        self.assignment = new(Count::Order(leader), self.assignment);
+    pub(super) fn renumber(&mut self, leader: Member, renumber: &mut Renumber<'_>) {
+        self.assignment_number = renumber(Count::Order(leader), self.assignment_number);
     }
 }

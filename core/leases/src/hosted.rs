@@ -1,4 +1,8 @@
 //! The addresses that the host has or may have, each with its state.
+//!
+//! The host adds and removes addresses asynchronously. An address is in this table from the moment when the host is
+//! asked to add it, until the host has removed it or the fence has surely silenced it. So the table includes every
+//! address that may answer. This file only stores the states; [`holdings`](super::holdings) changes them.
 
 use core::net::IpAddr;
 
@@ -8,34 +12,43 @@ use standin_base::address_map::AddressMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum State {
-    /// The host was asked to add it.
+    /// The host was asked to add the address, and has not reported that yet.
     Acquiring,
-    /// The host has it.
+    /// The host has added the address.
     Held,
-    /// The host has to remove it, and has not reported that yet.
+    /// The host was asked to remove the address, and has not reported that yet.
     Releasing,
-    /// The host has it from a lease that has lapsed, behind the packet fence.
+    /// The lease has expired, but the address stays on the host, where the packet fence silences it.
     Kept,
 }
 
 impl State {
-    /// Whether the address may answer.
+    /// The number of variants.
+    const COUNT: usize = 4;
+
+    /// Whether this node is meant to serve an address in this state.
     pub(super) const fn is_served(self) -> bool {
         matches!(self, Self::Acquiring | Self::Held)
     }
 }
 
-/// The counts per state are cached, because thousands of addresses may change one at a time.
+/// A map from addresses to their states.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Hosted {
     all: AddressMap<State>,
-    counts: [usize; 4],
+    /// How many addresses are in each state. This is cached, because thousands of addresses may change one at a time.
+    counts: [usize; State::COUNT],
 }
 
 impl Hosted {
     pub(super) fn get(&self, address: IpAddr) -> Option<State> {
         self.all.get(&address).copied()
+    }
+
+    /// Whether an address is held or being acquired.
+    pub(super) fn is_served(&self, address: IpAddr) -> bool {
+        self.get(address).is_some_and(State::is_served)
     }
 
     pub(super) fn len(&self) -> usize {
@@ -47,39 +60,45 @@ impl Hosted {
         self.counts[state as usize] > 0
     }
 
+    /// Adds an address, or changes its state.
     pub(super) fn set(&mut self, address: IpAddr, state: State) {
         self.counts[state as usize] += 1;
-        if let Some(before) = self.all.insert(address, state) {
-            self.counts[before as usize] -= 1;
+        if let Some(previous) = self.all.insert(address, state) {
+            self.counts[previous as usize] -= 1;
         }
     }
 
     pub(super) fn remove(&mut self, address: IpAddr) {
-        if let Some(before) = self.all.remove(&address) {
-            self.counts[before as usize] -= 1;
+        if let Some(previous) = self.all.remove(&address) {
+            self.counts[previous as usize] -= 1;
         }
     }
 
+    /// All addresses with their states, in ascending order of the addresses.
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, State)> {
         self.all.iter().map(|(address, state)| (*address, *state))
     }
 
-    /// The addresses in this state.
-    pub(super) fn all_in(&self, state: State) -> impl Iterator<Item = IpAddr> {
-        self.iter().filter(move |(_, other)| *other == state).map(|(address, _)| address)
+    /// The addresses in the `wanted` state, in ascending order.
+    pub(super) fn all_in(&self, wanted: State) -> impl Iterator<Item = IpAddr> {
+        self.iter().filter(move |(_, state)| *state == wanted).map(|(address, _)| address)
     }
 
+    /// Checks that the cached counts are right.
     pub(super) fn check(&self) {
-        let mut counts = [0; 4];
-        self.all.values().for_each(|state| counts[*state as usize] += 1);
+        let mut counts = [0; State::COUNT];
+        for state in self.all.values() {
+            counts[*state as usize] += 1;
+        }
+
         assert_eq!(counts, self.counts, "addresses are counted by their state");
     }
 }
 
 impl FromIterator<(IpAddr, State)> for Hosted {
-    fn from_iter<I: IntoIterator<Item = (IpAddr, State)>>(all: I) -> Self {
+    fn from_iter<I: IntoIterator<Item = (IpAddr, State)>>(entries: I) -> Self {
         let mut hosted = Self::default();
-        for (address, state) in all {
+        for (address, state) in entries {
             hosted.set(address, state);
         }
         hosted

@@ -1,10 +1,15 @@
-//! Undoing a lapse. Behind a packet fence an address is silent without being removed, so a node whose lease has ended may
-//! keep it, with its connections.
+//! What a node does in a *lapse*: when its lease expires without being renewed.
 //!
-//! The old lease is never revived. The node starts a new incarnation, and a kept address is served again only with a new
-//! lease and a new assignment that names it.
+//! The node stops serving all addresses, and starts a new *incarnation*, which has no lease and no assignment.
 //!
-//! This applies only with `standin.toml` and a packet fence that works, and never where one node is a quorum.
+//! This file's part of the guarantee: the old lease is never revived. The leader may have given the addresses to
+//! others, so the node serves one again only with a new lease and a new assignment that names it.
+//!
+//! # Undoing a lapse
+//!
+//! Removing an address ends its connections, which is needless after a short stall. A *packet fence* silences an
+//! address without removing it. Behind such a fence the node *keeps* its addresses for a while, in case it gets them
+//! back. This applies only with `standin.toml` and a packet fence that works, and never where one node is a quorum.
 //!
 //! 1. When the lease ends, the held addresses stay in the kernel with their sockets, for up to 3 s. Everything else
 //!    treats them as released: hooks, routes, claims, serials, the status and the history. The guard removes them after
@@ -31,39 +36,41 @@ use super::hosted::State;
 use super::message::Report;
 use super::{Effect, Leases, Mode, Plant};
 
-/// What a node does about lapses.
+/// Whether this node keeps its addresses after a lapse, and whether it is recovering from one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Lapses {
-    /// How long addresses are kept; `None` in a cluster in which no node keeps any.
+    /// How long this node keeps addresses, which may be zero; `None` in a cluster in which no node keeps any.
     keep_for: Option<Duration>,
-    /// Whether the last lease has lapsed, and no other has begun.
+    /// Whether the last lease has lapsed in a cluster that can undo that, and no other lease has begun.
     lapsed: bool,
 }
 
 impl Lapses {
-    /// Whether any node may keep addresses.
+    /// Whether any node of the cluster may keep addresses.
     pub(super) const fn can_be_undone(&self) -> bool {
         self.keep_for.is_some()
     }
 }
 
 impl Leases {
-    /// Sets how long after the end of a lease its addresses stay on the host; zero releases those that are kept now.
-    /// The two-node rule overrides this.
+    /// Sets how long addresses stay on the host after the end of a lease. Zero releases those that are kept now. A node
+    /// that is a quorum by itself never keeps any.
     ///
-    /// Any other time requires a fence that silences each address from the end of the lease until its next
-    /// [`Effect::PutOn`], even after a new lease has begun. The caller must ask [`keeps`](Self::keeps) at each
-    /// [`Effect::TakeOff`].
+    /// Any time other than zero requires a fence that silences each address from the end of the lease until this node
+    /// acquires that address again, even after a new lease has begun. Whenever an [`Effect`] releases an address, the
+    /// caller must ask whether this node [`keeps`](Self::keeps) it.
     #[inline]
-    pub fn keep_addresses(&mut self, span: Duration, out: &mut Vec<Effect>) {
-        self.lapses.keep_for = Some(span);
+    pub fn keep_addresses(&mut self, keep_for: Duration, out: &mut Vec<Effect>) {
+        self.lapses.keep_for = Some(keep_for);
+
         if self.keeps_for() == Duration::ZERO && self.holdings.any(State::Kept) {
             self.holdings.release_kept(out);
         }
     }
 
-    /// Whether an address is to stay on the host, fenced. Another [`Effect::TakeOff`] or an [`Effect::PutOn`] ends that.
+    /// Whether an address is to stay on the host, fenced. That ends with the next [`Effect`] that acquires or releases
+    /// it.
     #[must_use]
     pub fn keeps(&self, address: IpAddr) -> bool {
         self.holdings.state(address) == Some(State::Kept)
@@ -73,29 +80,35 @@ impl Leases {
     #[inline]
     pub fn keeps_for(&self) -> Duration {
         let may_keep = self.mode() == Mode::Majority && !self.external.is_active();
-        self.lapses.keep_for.filter(|_| may_keep).unwrap_or_default()
+        if may_keep { self.lapses.keep_for.unwrap_or_default() } else { Duration::ZERO }
     }
 
-    /// The lease has expired: stops serving, and starts a new incarnation.
+    /// Ends the lease: stops serving, and starts a new incarnation.
     pub(super) fn lapse(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        let until = self.lease_end().unwrap_or(now).min(now) + self.keeps_for();
-        let keeps = now < until;
+        // The time for keeping counts from the end of the lease. After a long stall it may be over already.
+        let ended_at = self.lease_end().unwrap_or(now).min(now);
+        let keep_until = ended_at + self.keeps_for();
+        let keeps_addresses = now < keep_until;
+
         if self.mode().is_quorum_alone() {
-            // Only a stall ends such a lease, and the next one begins before any queued message is read.
-            self.quarantine.stalled(self.heartbeats.sent_at(), now, &self.timing);
+            // Only a stall ends such a lease, and the next one begins before this node reads any queued message.
+            self.quarantine.record_stall(self.heartbeats.sent_at(), now, &self.timing);
         }
+
+        // Only held addresses can be kept. Those that the host is still adding are released in any case.
         self.lease.lose();
-        if keeps {
-            self.holdings.keep(until, out);
+        if keeps_addresses {
+            self.holdings.keep(keep_until, out);
         }
         self.release_all(out);
-        let revives = self.plants.has(Plant::LeaseRevives);
-        if keeps || !revives {
+
+        if !self.plants.has(Plant::LeaseRevives) {
             self.start_incarnation(out);
-        }
-        if keeps && revives {
+        } else if keeps_addresses {
+            self.start_incarnation(out);
             self.holdings.revive_kept();
         }
+
         self.election.step_down();
         self.holdings.expect_fence(now + self.timing.fence);
         self.lapses.lapsed = self.lapses.can_be_undone() && self.mode() == Mode::Majority;
@@ -108,18 +121,23 @@ impl Leases {
         }
     }
 
-    /// After a stall of the whole network all nodes return together. A leader that was elected before the last of them
-    /// has its lease would move that one's addresses.
-    pub(super) fn lease_began(&mut self, now: Instant) {
-        if core::mem::take(&mut self.lapses.lapsed) {
+    /// Delays this node's campaign if the lease that begins now follows a lapse.
+    ///
+    /// After a stall of the whole network, all nodes return together. A leader that was elected before the last of them
+    /// has its lease would move that node's addresses.
+    pub(super) fn postpone_campaign_after_lapse(&mut self, now: Instant) {
+        if self.lapses.lapsed {
+            self.lapses.lapsed = false;
             self.postpone_campaign(now + self.retry_interval(now).times(2));
         }
     }
 }
 
 impl Report {
-    /// Whether the node has a lease and waits for its first assignment, with addresses that it has not released.
+    /// Whether the sender has a lease and waits for its first assignment, with addresses that it has not released.
     pub fn is_resuming(&self) -> bool {
-        self.leased && self.order == 0 && self.lists().holds.is_empty() && !self.lists().leaving.is_empty()
+        let lists = self.lists();
+        let awaits_assignment = self.leased && self.order == 0 && lists.holds.is_empty();
+        awaits_assignment && !lists.leaving.is_empty()
     }
 }

@@ -1,24 +1,70 @@
 //! The lease protocol, which keeps each virtual IP address on at most one node.
 //!
-//! A node holds addresses only while it has a lease from a majority of the voters. An elected leader assigns the
-//! addresses, and moves one only after its holder has released it or the holder's lease has provably expired.
-//! [`Leases`] is one node's state machine: [`Leases::handle`] takes the time and an input, and emits messages, address
-//! changes and the deadline for the fence. `docs/development/lease-protocol.md` specifies messages and procedures.
+//! [`Leases`] is one node's state machine. It does no I/O: [`Leases::handle`] takes the time and an [`Input`], and
+//! emits [`Effect`]s, which the *caller* (the cluster machine or the CTDB machine) carries out.
+//! `docs/development/lease-protocol.md` specifies the messages and procedures.
 //!
 //! # Terms
 //!
-//! Public fields and enum variants keep the identifiers they were released with, shown in brackets.
+//! - *Voter*: a node that counts towards a majority. Each voter sends *heartbeats* to all others.
+//! - *Grant*: a voter's reply to a heartbeat. The voter will not declare the sender's lease expired for the requested
+//!   time plus a margin for clock drift, counted from when it *received* the heartbeat.
+//! - *Lease*: grants from a majority, counted from when the heartbeat was *sent*. The sender counts itself as one
+//!   voter.
+//! - *Fence*: the mechanism that silences a host's addresses when its lease ends, even if the daemon hangs. The *fence
+//!   time* is how long that may take.
+//! - *Incarnation*: a number that increases whenever a node starts or loses its lease.
+//! - *Leader*: the node that a majority has elected for a *term*. It decides which node holds each address.
+//! - *Assignment*: the complete set of addresses that the leader allows one incarnation of a node to hold.
+//! - *Report*: the part of a heartbeat that describes its sender, including the addresses that it holds or is
+//!   releasing.
+//! - *Expiry query*: the leader's question whether a voter's grant to some node has expired. If a majority confirms
+//!   that, the leader *revokes* the node's incarnation.
+//! - *Exclusion*: the leader's instruction to stop granting to a node that blocks progress.
 //!
-//! - *Grant* (`Answer`): a voter's reply to a heartbeat. The voter will not declare the sender's lease expired for the
-//!   requested time plus a drift margin, counted from *receipt*.
-//! - *Lease*: grants from a majority, counted from when the heartbeat was *sent*. It ends before any of its grants.
-//! - *Incarnation* (`life`): increases with each start and each lost lease. An expired lease is never revived: the
-//!   node stops serving and starts a new incarnation. It releases all addresses, or [keeps](Leases::keep_addresses)
-//!   them behind a packet fence in case they are assigned to it again.
-//! - *Assignment* (`Order`): the complete set of addresses that the leader allows one incarnation to hold.
-//! - *Expiry query* (`HasEnded`, `Ended`): the leader asks the voters whether their grants to a node have run out. If a
-//!   majority confirms, that incarnation is *revoked* (`Gone`, `Over`) and its addresses can be reassigned.
-//! - *Exclusion* (`shuns`): the leader tells the voters to stop granting to a node that blocks progress.
+//! # How the protocol prevents split brain
+//!
+//! 1. A node serves an address only while it has a lease and an assignment that names the address.
+//! 2. A grant outlasts the lease that rests on it. The grant starts later, and also covers the fence time and clock
+//!    drift.
+//! 3. The leader assigns an address only when each other node has reported that it does not have the address, or has
+//!    been revoked.
+//! 4. A voter that confirms an expiry gives that node no grant for a while. The leader counts only confirmations that
+//!    are valid at the same moment.
+//! 5. An expired lease is never revived. The node starts a new incarnation, to which no earlier assignment applies.
+//! 6. Grants are not stored on disk. A node that starts therefore does not grant, vote or confirm until all grants that
+//!    it may have forgotten have expired. This is the *start-up silence*.
+//!
+//! Suppose that A has held an address, and the leader assigns it to B. By rule 3, either A has reported that it removed
+//! the address, or a majority has confirmed A's expiry. Any two majorities share a voter, so every lease of A rested on
+//! a grant from one of the voters that confirmed. By rules 4 and 6, all of their grants had expired at the same moment.
+//! By rule 2, A's lease had ended by then, and its fence had acted. If A obtains another lease, rule 5 leaves it
+//! without addresses.
+//!
+//! Rule 3 also holds across leaders. A new leader waits until every voter has reported in its term or is revoked, and a
+//! node that has reported in a term accepts no assignment from an earlier one.
+//!
+//! With `standin.toml`, the caller adds a check that does not trust the leader: a node acquires an assigned address
+//! only with a *permit*, for which a majority reserves that very address. `docs/no-split-brain.md` has the proof.
+//!
+//! # Reading order
+//!
+//! Most files add methods to [`Leases`], and define the part of its state that those methods use.
+//!
+//! | | files | subject |
+//! |---|---|---|
+//! | 1 | `message.rs`, `dispatch.rs` | the messages, and which function handles each |
+//! | 2 | `heartbeat.rs` | how a node requests grants, and decides on the requests of others |
+//! | 3 | `grants.rs`, `own_lease.rs`, `timing.rs` | the grants given, the grants received, and their lengths (rules 2 and 4) |
+//! | 4 | `holdings.rs`, `lapse.rs` | how a node follows assignments, and what it does when its lease ends (rules 1 and 5) |
+//! | 5 | `quarantine.rs` | the start-up silence (rule 6) |
+//! | 6 | `election.rs`, `leading.rs`, `leader.rs` | how a leader is elected, and when it moves an address (rules 3 and 4) |
+//! | 7 | `voters.rs`, `membership.rs` | how the set of voters changes |
+//! | 8 | `admission.rs`, `pair.rs` | how the caller admits addresses; clusters of two nodes |
+//!
+//! The other files are special cases, placement (`addresses/`) and support for tests. On a first reading, skip two
+//! things: branches on a [`Plant`], which is a deliberate bug that the tests must find, and the methods `shift` and
+//! `renumber`, which only the model checker calls.
 //!
 //! # Prior work, and where this differs
 //!
@@ -113,7 +159,7 @@ use self::voters::Voters;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member(pub u32);
 
-/// What a node starts with.
+/// The settings with which a node starts.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
@@ -121,11 +167,12 @@ pub struct Config {
     pub me: Member,
     /// The voters, normally including this node.
     pub voters: BTreeSet<Member>,
-    /// This node's intervals.
+    /// The lengths of this node's lease and of its other intervals.
     pub timing: Timing,
-    /// The first incarnation. It must be higher at each start; the time of day will do.
+    /// The first incarnation. It must be higher at each start, so the daemon uses the time of day.
     pub life: u64,
-    /// The two-node rule: of exactly two voters, either is a quorum. During a partition both serve.
+    /// Whether the two-node rule applies: of exactly two voters, either is a quorum. During a partition both have a
+    /// lease.
     pub pairs: bool,
     /// A deliberate bug for the tests to find, if any.
     pub plants: Plants,
@@ -139,9 +186,9 @@ pub enum Input {
     Wake,
     /// A message was received from another voter.
     Heard(Member, Message),
-    /// An [`Effect::PutOn`] has completed: the host has the address.
+    /// The host has added an address that this node asked it to acquire.
     IsOn(IpAddr),
-    /// An [`Effect::TakeOff`] has completed: the host no longer has the address.
+    /// The host has removed an address that this node asked it to release.
     TakenOff(IpAddr),
 }
 
@@ -153,9 +200,10 @@ pub enum Effect {
     Send(Member, Message),
     /// Send a message to every other voter, without retransmission.
     SendAll(Message),
-    /// Acquire and announce an address, then report [`Input::IsOn`].
+    /// Add an address to the host and announce it, then report that as an [`Input`].
     PutOn(IpAddr),
-    /// Release an address immediately, then report [`Input::TakenOff`]; unless this node [keeps](Leases::keeps) it.
+    /// Remove an address from the host immediately, then report that as an [`Input`]. If this node
+    /// [keeps](Leases::keeps) the address, only stop serving it.
     TakeOff(IpAddr),
     /// The lease was renewed: the fence must cut off every address at this time unless it is renewed again.
     HoldUntil(Instant),
@@ -175,35 +223,46 @@ pub struct Leases {
     timing: Timing,
     plants: Plants,
     voters: Voters,
+    /// The start-up silence.
     quarantine: Quarantine,
+    /// The schedule of this node's heartbeats.
     heartbeats: Heartbeats,
+    /// How far heartbeat retries are slowed down under load.
     #[cfg_attr(feature = "serde", serde(default))]
     backoff: Backoff,
     /// The grants that this node has received.
     lease: OwnLease,
     /// The grants that this node has given.
     grants: Grants,
+    /// When each other node was last heard, and what it has reported.
     peers: Peers,
+    /// The state that only the two-node rule needs.
     pair: Pair,
-    /// See [`admission`].
+    /// Whether, in a majority, an assigned address waits until the caller [admits](Leases::admit) it.
     #[cfg_attr(feature = "serde", serde(default))]
     requires_permits: bool,
-    /// See [`Leases::retire`].
+    /// Whether this node is about to exit, and [accepts no more addresses](Leases::retire).
     #[cfg_attr(feature = "serde", serde(default))]
     is_retired: bool,
+    /// The current term and this node's role in it, including its state as the leader.
     election: Election,
+    /// This node's assignment, and the addresses on its host.
     holdings: Holdings,
+    /// Whether CTDB's own mechanism places the addresses instead of a leader.
     external: External,
+    /// Whether addresses stay on the host, fenced, after the lease has ended.
     lapses: Lapses,
+    /// How far grants may exceed the usual limit.
     extension: Extension,
-    /// The last number given to an assignment or an expiry query. Never reset.
+    /// The last number given to an assignment or an expiry query. It is never reset.
     sequence: u64,
     /// Counts changes of anything that placement depends on.
     offers_changed: u64,
 }
 
+/// Running the state machine.
 impl Leases {
-    /// A node that starts now and holds no address.
+    /// Creates a node that starts now and holds no address.
     #[must_use]
     pub fn new(config: Config, now: Instant) -> Self {
         let Config { me, voters, timing, life: incarnation, pairs, plants } = config;
@@ -232,73 +291,192 @@ impl Leases {
         }
     }
 
-    /// Handles one input.
+    /// Handles one input, and appends the resulting effects to `out`.
     pub fn handle(&mut self, now: Instant, input: Input, out: &mut Vec<Effect>) {
         // Expiry comes first: a message that was queued while this node stalled must not revive its lease.
         self.poll_lease(now, out);
+
         match input {
             Input::Wake => {}
             Input::Heard(from, message) => self.receive(now, from, &message, out),
-            Input::IsOn(address) => {
-                // One heartbeat reports a whole batch.
-                if self.holdings.acquired(address) && !self.holdings.any(State::Acquiring) {
-                    self.heartbeats.send_at(now);
-                }
-            }
-            Input::TakenOff(address) => {
-                self.on_released(now, address, out);
-                // The next holder is waiting for this report.
-                if !self.is_releasing() {
-                    self.heartbeats.send_at(now);
-                }
-            }
+            Input::IsOn(address) => self.on_acquired(now, address),
+            Input::TakenOff(address) => self.on_released(now, address, out),
         }
+
         self.poll_timers(now, out);
     }
 
-    /// Handles [`Input::Heard`] without a copy of the message. A heartbeat that is due waits for the next [`Input::Wake`], so
-    /// that the caller can first change its offers because of the message.
+    /// Handles a received message like [`handle`](Self::handle), but borrows it.
+    ///
+    /// A heartbeat that is due waits for the next [`Input::Wake`], so that the caller can first change its
+    /// [offers](Self::offer) in response to the message.
     pub fn handle_message(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
         self.poll_lease(now, out);
         self.receive(now, from, message, out);
+
         if now < self.heartbeat_due() {
             self.poll_timers(now, out);
         }
     }
 
-    fn poll_timers(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if now >= self.heartbeat_due() {
-            self.send_heartbeat(now, out);
-        } else if self.election.as_leader().is_some_and(|leader| now >= leader.due()) {
-            self.lead(now, out);
+    /// Whether an input is worth handling. The news that an address was added or removed is not, unless this node waits
+    /// for it.
+    #[must_use]
+    pub fn is_relevant(&self, input: &Input) -> bool {
+        match input {
+            Input::IsOn(address) => self.holdings.state(*address) == Some(State::Acquiring),
+            Input::TakenOff(address) => self.holdings.state(*address) == Some(State::Releasing),
+            Input::Wake | Input::Heard(..) => true,
         }
-        self.poll_election(now, out);
     }
 
     /// When the next [`Input::Wake`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Instant {
-        let at = |deadline: Option<Instant>| deadline.unwrap_or(Instant::NEVER);
         self.heartbeat_due()
-            .min(at(self.lease_end()))
-            .min(at(self.campaign_deadline()))
-            .min(at(self.leader_deadline()))
-            .min(at(self.holdings.kept_until()))
+            .min(self.lease_end().unwrap_or(Instant::NEVER))
+            .min(self.campaign_deadline().unwrap_or(Instant::NEVER))
+            .min(self.leader_deadline().unwrap_or(Instant::NEVER))
+            .min(self.holdings.kept_until().unwrap_or(Instant::NEVER))
+    }
+
+    /// Ends the lease if it has expired, and follows up on the addresses of a lease that ended earlier.
+    fn poll_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        if self.lease.is_held() && !self.has_lease(now) {
+            self.lapse(now, out);
+        }
+
+        self.poll_kept(now, out);
+        self.holdings.poll_fence(now);
+    }
+
+    /// Sends a heartbeat, runs a round as the leader, and campaigns, as far as each is due.
+    fn poll_timers(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        if now >= self.heartbeat_due() {
+            // Sending a heartbeat includes the leader's round.
+            self.send_heartbeat(now, out);
+        } else if self.election.as_leader().is_some_and(|leader| now >= leader.due()) {
+            self.lead(now, out);
+        }
+
+        self.poll_election(now, out);
+    }
+}
+
+/// This node's own lease.
+impl Leases {
+    /// This node's incarnation. It changes whenever the node may have lost its addresses with its lease.
+    pub const fn incarnation(&self) -> u64 {
+        self.incarnation
     }
 
     /// When this node's lease ends; `None` if it has none.
     #[must_use]
     pub fn lease_end(&self) -> Option<Instant> {
-        self.lease.is_held().then(|| self.lease.end(self.grants_needed(Instant::START), self.timing.lease))?
+        if !self.lease.is_held() {
+            return None;
+        }
+
+        // The number of grants depends on the time only with a planted bug.
+        let needed = self.grants_needed(Instant::START);
+        self.lease.end(needed, self.timing.lease)
     }
 
     /// Whether this node has a lease, and its start-up silence is over.
     #[must_use]
     pub fn is_active(&self, now: Instant) -> bool {
-        self.lease.is_held() && self.has_lease(now) && !self.is_quarantined(now)
+        self.holds_unexpired_lease(now) && !self.is_quarantined(now)
     }
 
-    /// Whether a node is this one, or has an unexpired grant from it.
+    /// How many voters, counting this node, make a quorum.
+    pub const fn quorum(&self) -> usize {
+        self.voters.quorum()
+    }
+
+    /// Changes the timing. Only heartbeats that are sent from now on can renew the lease.
+    ///
+    /// The current lease keeps its end, with one exception. If the fence becomes slower while the length of a lease
+    /// stays the same, the existing grants do not cover the new fence time. The lease then ends earlier by the
+    /// difference, but leaves one heartbeat interval for a renewal.
+    pub fn set_timing(&mut self, now: Instant, timing: Timing) {
+        let uncovered_fence_time = if timing.lease == self.timing.lease {
+            timing.fence.0.saturating_sub(self.timing.fence.0)
+        } else {
+            0
+        };
+        let lease_end = self.lease_end().map(|old_end| {
+            let covered_end = Instant(old_end.0.saturating_sub(uncovered_fence_time));
+            let earliest_end = old_end.min(now + timing.heartbeat);
+            covered_end.max(earliest_end)
+        });
+
+        // The allowance for many addresses never shrinks, because grants that rely on it may still be running.
+        self.timing = Timing { many: self.timing.many.max(timing.many), ..timing };
+        self.lease.carry_over(lease_end);
+        self.heartbeats.send_at(now);
+    }
+
+    /// Whether a lease has begun in this incarnation, and has not expired.
+    fn holds_unexpired_lease(&self, now: Instant) -> bool {
+        self.lease.is_held() && self.has_lease(now)
+    }
+
+    /// Whether the grants that this node has received amount to a lease at this time.
+    fn has_lease(&self, now: Instant) -> bool {
+        self.lease.end(self.grants_needed(now), self.timing.lease).is_some_and(|end| now < end)
+    }
+
+    /// How many grants from other voters make a quorum together with this node.
+    fn grants_needed(&self, now: Instant) -> usize {
+        if !self.voters.contains(self.me) || self.voters.is_abstaining() {
+            // No number of grants gives such a node a lease.
+            return usize::MAX;
+        }
+
+        let needed = self.voters.quorum() - 1;
+        if self.plants.has(Plant::LivingMajority) {
+            return needed.min(self.recently_live(now).max(1));
+        }
+        needed
+    }
+
+    /// How many voters have been given a grant within half a lease. Only a planted bug calls this.
+    #[cold]
+    #[inline(never)]
+    fn recently_live(&self, now: Instant) -> usize {
+        let half_lease = Duration(self.timing.lease.0 / 2);
+        let expiries = self.voters().iter().filter_map(|voter| self.grants.expiry(*voter));
+        expiries.filter(|expiry| expiry.since(now) + half_lease > self.timing.requested()).count()
+    }
+
+    /// Whether this node must not grant, vote, campaign or confirm an expiry yet.
+    fn is_quarantined(&self, now: Instant) -> bool {
+        // A lease under the two-node rule does not show that the others have stopped serving.
+        let has_majority_lease = self.lease.is_held() && self.mode() == Mode::Majority;
+        let is_silent = self.quarantine.applies(now, &self.timing, has_majority_lease)
+            && !self.plants.has(Plant::NewcomerSpeaks);
+
+        is_silent || self.voters.is_abstaining()
+    }
+
+    /// Starts a new incarnation: a follower without a lease or an assignment.
+    fn start_incarnation(&mut self, out: &mut Vec<Effect>) {
+        self.incarnation = self.incarnation.saturating_add(1);
+
+        // Grants to the previous incarnation must not count for this one.
+        self.lease.carry_over(None);
+        self.lease.lose();
+        self.election.become_follower();
+
+        // Addresses that CTDB has placed do not depend on a lease.
+        let keeps_addresses = self.external.is_active();
+        self.holdings.restart(keeps_addresses, out);
+    }
+}
+
+/// What this node knows of the others.
+impl Leases {
+    /// Whether `member` is this node, or has an unexpired grant from it.
     #[must_use]
     pub fn is_live(&self, now: Instant, member: Member) -> bool {
         member == self.me || self.grants.is_active(now, member)
@@ -307,26 +485,22 @@ impl Leases {
     /// Whether a majority [is live](Self::is_live), so that its reports are recent.
     #[must_use]
     pub fn majority_is_live(&self, now: Instant) -> bool {
-        self.voters().iter().filter(|voter| self.is_live(now, **voter)).count() >= self.voters.quorum()
+        let live_voters = self.voters().iter().filter(|voter| self.is_live(now, **voter)).count();
+        live_voters >= self.voters.quorum()
     }
 
-    /// Whether a leader has established that this incarnation of a node has no lease any more.
+    /// Whether this incarnation of `member` is known to have no lease any more.
     pub fn is_revoked(&self, member: Member, incarnation: u64) -> bool {
         self.grants.is_revoked(member, incarnation)
     }
 
-    /// How many voters, counting this node, make a quorum.
-    pub const fn quorum(&self) -> usize {
-        self.voters.quorum()
-    }
-
-    /// Whether this node has ever granted to another.
+    /// Whether this node has ever given `member` a grant.
     #[must_use]
     pub fn has_seen(&self, member: Member) -> bool {
         self.grants.incarnation(member) > 0
     }
 
-    /// The time since the last message from another node; `None` if there was none.
+    /// The time since the last message from `member`; `None` if there was none.
     #[must_use]
     pub fn silence(&self, now: Instant, member: Member) -> Option<Duration> {
         self.peers.silence(now, member)
@@ -344,31 +518,53 @@ impl Leases {
         self.peers.reports().get(&member)
     }
 
-    /// The reports of all live nodes, this node's last.
+    /// The reports of all live nodes. This node's comes last.
     pub fn reports(&mut self, now: Instant) -> Vec<(Member, Report)> {
-        let own = (self.me, self.report(now));
-        let others = self.peers.reports().iter().filter(|(member, _)| self.is_live(now, **member));
-        others.map(|(member, report)| (*member, report.clone())).chain([own]).collect()
+        let own_report = self.report(now);
+
+        self.peers
+            .reports()
+            .iter()
+            .filter(|(member, _)| self.is_live(now, **member))
+            .map(|(member, report)| (*member, report.clone()))
+            .chain([(self.me, own_report)])
+            .collect()
     }
 
     /// Whether this node has a lease, and every other voter is live with a report that passes `test`.
     pub fn all_report(&self, now: Instant, test: impl Fn(&Report) -> bool) -> bool {
-        let passes = |other: Member| self.is_live(now, other) && self.report_of(other).is_some_and(&test);
-        self.lease.is_held() && self.others().all(passes)
+        self.lease.is_held()
+            && self.others().all(|voter| self.is_live(now, voter) && self.report_of(voter).is_some_and(&test))
     }
 
-    /// Sets which addresses this node can serve: `offers`, `refused`, `failed`, `wants` and `checks` of `could`. Its
-    /// other fields are ignored. A change causes an early heartbeat.
-    pub fn offer(&mut self, now: Instant, could: &Lists) {
-        if self.holdings.offer(could) {
+    /// The nodes that this leader counts as holders of an address. There are none unless this node leads.
+    pub fn assignees(&self, address: IpAddr) -> impl Iterator<Item = Member> {
+        let holders = self.election.as_leader().into_iter().flat_map(leader::Leader::holders);
+        holders.filter(move |(_, addresses)| addresses.contains(&address)).map(|(member, _)| member)
+    }
+
+    fn is_other_voter(&self, member: Member) -> bool {
+        member != self.me && self.voters.contains(member)
+    }
+}
+
+/// This node's addresses, and what it reports about itself.
+impl Leases {
+    /// Sets which addresses this node can serve, and how well. A change causes an early heartbeat.
+    ///
+    /// The fields `holds`, `coming` and `leaving` of `offered` are ignored, because the protocol computes them.
+    pub fn offer(&mut self, now: Instant, offered: &Lists) {
+        let has_changed = self.holdings.offer(offered);
+        if has_changed {
             self.offers_changed += 1;
-            self.heartbeats.send_at(self.heartbeats.due().min(now));
+            self.heartbeats.send_no_later_than(now);
         }
     }
 
-    /// Sets the flags that this node's heartbeats carry for the caller ([`Report::word`]). A change causes an early heartbeat.
+    /// Sets the flags that this node's [`Report`] carries for the caller. A change causes an early heartbeat.
     pub const fn set_flags(&mut self, now: Instant, flags: u64) {
-        if self.heartbeats.set_flags(flags) {
+        let has_changed = self.heartbeats.set_flags(flags);
+        if has_changed {
             self.offers_changed += 1;
             self.heartbeats.send_at(now);
         }
@@ -380,23 +576,10 @@ impl Leases {
         self.offers_changed
     }
 
-    /// Changes the timing. The current lease keeps its end until it is renewed, unless only the fence has become slower:
-    /// its grants do not cover that, so it ends earlier by as much, but leaves one heartbeat interval for a renewal.
-    pub fn set_timing(&mut self, now: Instant, timing: Timing) {
-        let slower =
-            timing.fence.0.saturating_sub(self.timing.fence.0) * u64::from(timing.lease == self.timing.lease);
-        let shortened =
-            |end: Instant| Instant(end.0.saturating_sub(slower)).max(end.min(now + timing.heartbeat));
-        let end = self.lease_end().map(shortened);
-        self.timing = Timing { many: self.timing.many.max(timing.many), ..timing };
-        self.lease.carry_over(end);
-        self.heartbeats.send_at(now);
-    }
-
-    /// Records addresses that an earlier run left on the host. They are reported as being released until the caller
-    /// has removed each and reported [`Input::TakenOff`].
-    pub fn release_leftovers(&mut self, left: &[IpAddr]) {
-        self.holdings.add_leftovers(left);
+    /// Records addresses that an earlier daemon left on the host. Heartbeats report them as being released until the
+    /// caller has removed each, and has reported that as an [`Input`].
+    pub fn release_leftovers(&mut self, leftovers: &[IpAddr]) {
+        self.holdings.add_leftovers(leftovers);
     }
 
     /// Whether this node should serve an address now.
@@ -408,12 +591,6 @@ impl Leases {
     /// The addresses that this node should serve now.
     pub fn serving(&self) -> impl Iterator<Item = IpAddr> {
         self.holdings.serving()
-    }
-
-    /// The nodes that this one, if it leads, lets have an address.
-    pub fn assignees(&self, address: IpAddr) -> impl Iterator<Item = Member> {
-        let holders = self.election.as_leader().into_iter().flat_map(leader::Leader::holders);
-        holders.filter(move |(_, addresses)| addresses.contains(&address)).map(|(member, _)| member)
     }
 
     /// Whether the host still has an address that it must release.
@@ -432,67 +609,5 @@ impl Leases {
     #[must_use]
     pub const fn changes(&self) -> u64 {
         self.holdings.changes()
-    }
-
-    /// Whether an input is worth handling: a completion is not, unless it is awaited.
-    #[must_use]
-    pub fn is_relevant(&self, input: &Input) -> bool {
-        match input {
-            Input::IsOn(address) => self.holdings.state(*address) == Some(State::Acquiring),
-            Input::TakenOff(address) => self.holdings.state(*address) == Some(State::Releasing),
-            Input::Wake | Input::Heard(..) => true,
-        }
-    }
-
-    /// How many grants from other voters make a quorum together with this node.
-    fn grants_needed(&self, now: Instant) -> usize {
-        if !self.voters.contains(self.me) || self.voters.is_abstaining() {
-            return usize::MAX;
-        }
-        let others = self.voters.quorum() - 1;
-        if self.plants.has(Plant::LivingMajority) {
-            others.min(self.recently_live(now).max(1))
-        } else {
-            others
-        }
-    }
-
-    /// How many voters have been given a grant within half a lease. Only a planted bug asks.
-    #[cold]
-    #[inline(never)]
-    fn recently_live(&self, now: Instant) -> usize {
-        let recent =
-            |expiry: Instant| expiry.since(now) + Duration(self.timing.lease.0 / 2) > self.timing.requested();
-        self.voters().iter().filter(|voter| self.grants.expiry(**voter).is_some_and(recent)).count()
-    }
-
-    /// Whether this node must not grant, vote, campaign or confirm an expiry yet.
-    fn is_quarantined(&self, now: Instant) -> bool {
-        // A lease under the two-node rule does not show that the others have stopped serving.
-        self.quarantine.applies(now, &self.timing, self.lease.is_held() && self.mode() == Mode::Majority)
-            && !self.plants.has(Plant::NewcomerSpeaks)
-            || self.voters.is_abstaining()
-    }
-
-    fn has_lease(&self, now: Instant) -> bool {
-        self.lease.end(self.grants_needed(now), self.timing.lease).is_some_and(|end| now < end)
-    }
-
-    /// Ends the lease if it has expired.
-    fn poll_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        if self.lease.is_held() && !self.has_lease(now) {
-            self.lapse(now, out);
-        }
-        self.poll_kept(now, out);
-        self.holdings.poll_fence(now);
-    }
-
-    /// Starts a new incarnation: a follower without a lease or an assignment.
-    fn start_incarnation(&mut self, out: &mut Vec<Effect>) {
-        self.incarnation = self.incarnation.saturating_add(1);
-        self.lease.carry_over(None);
-        self.lease.lose();
-        self.election.become_follower();
-        self.holdings.restart(self.external.is_active(), out);
     }
 }

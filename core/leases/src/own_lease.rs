@@ -1,4 +1,11 @@
 //! This node's own lease, computed from the grants that it has received.
+//!
+//! A *grant* is a voter's reply to one of this node's heartbeats. The *lease* runs from the latest moment at which this
+//! node sent a heartbeat such that enough voters have granted that heartbeat or a later one.
+//!
+//! This file's part of the guarantee: a grant counts from when its heartbeat was *sent*, while the voter counts from
+//! when it *received* the heartbeat. However long messages take, the lease therefore ends before the grants that it
+//! rests on.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -9,104 +16,128 @@ use standin_base::time::{Duration, Instant};
 use super::Member;
 use super::relative::{Count, Renumber, Shift};
 
-/// How many sent heartbeats are remembered. A grant for an older one would renew nothing.
+/// How many sent heartbeats are remembered. A grant for an older one is ignored.
 const SENT_MAX: usize = 64;
 
+/// A heartbeat for which grants may still arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct SentHeartbeat {
+    number: u64,
+    sent_at: Instant,
+}
+
+/// The grants that this node has received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnLease {
-    /// The number and send time of recent heartbeats, the latest last.
-    sent: VecDeque<(u64, Instant)>,
+    /// The recent heartbeats, from the oldest to the latest.
+    sent: VecDeque<SentHeartbeat>,
     /// For each other voter, the send time of the latest heartbeat that it has granted.
     grants: SortedMap<Member, Instant>,
-    /// The same times in ascending order.
+    /// The values of `grants` in ascending order, so that finding the quorum's time needs no sorting.
     sorted: Vec<Instant>,
     /// The end of a lease that was granted under other voters or another timing.
     carried_over: Option<Instant>,
     /// Whether a lease has begun in this incarnation and its expiry has not been handled yet.
     held: bool,
-    /// The last heartbeat that was sent before the lease began.
+    /// The number of the last heartbeat that was sent before the lease began.
     began_at_heartbeat: u64,
 }
 
 impl OwnLease {
+    /// Whether a lease has begun and has not been [lost](Self::lose). This does not check the time: see [`Self::end`].
     pub(super) const fn is_held(&self) -> bool {
         self.held
     }
 
-    /// The lease begins. `heartbeat` is the last one sent without it.
-    pub(super) const fn begin(&mut self, heartbeat: u64) {
-        (self.held, self.began_at_heartbeat) = (true, heartbeat);
+    /// Records that the lease has begun. `last_heartbeat` is the number of the last one that was sent without it.
+    pub(super) const fn begin(&mut self, last_heartbeat: u64) {
+        self.held = true;
+        self.began_at_heartbeat = last_heartbeat;
     }
 
+    /// Records that the lease has ended.
     pub(super) const fn lose(&mut self) {
         self.held = false;
     }
 
-    /// Whether this heartbeat was sent before the lease began.
+    /// Whether the lease began after the heartbeat with this number was sent.
     pub(super) const fn began_after(&self, heartbeat: u64) -> bool {
         heartbeat <= self.began_at_heartbeat
     }
 
     /// Records a heartbeat that is sent now.
-    pub(super) fn sent(&mut self, number: u64, now: Instant) {
+    pub(super) fn record_heartbeat(&mut self, number: u64, now: Instant) {
         if self.sent.len() == SENT_MAX {
             self.sent.pop_front();
         }
-        self.sent.push_back((number, now));
+        self.sent.push_back(SentHeartbeat { number, sent_at: now });
     }
 
-    /// Records a grant. It counts from when the heartbeat was sent, not from when the grant arrived.
-    pub(super) fn granted(&mut self, from: Member, number: u64) {
-        if let Some(at) = self.sent_at(number) {
-            self.count_grant(from, at);
+    /// Records a voter's grant for the heartbeat with this number. A denial matches no heartbeat, and changes nothing.
+    pub(super) fn record_grant(&mut self, voter: Member, number: u64) {
+        if let Some(sent_at) = self.sent_at(number) {
+            self.count_grant(voter, sent_at);
         }
     }
 
-    /// When a recent heartbeat was sent.
+    /// When the heartbeat with this number was sent; `None` unless it is a recent one.
     pub(super) fn sent_at(&self, number: u64) -> Option<Instant> {
-        self.sent.iter().rfind(|(sent, _)| *sent == number).map(|(_, at)| *at)
+        let heartbeat = self.sent.iter().rfind(|heartbeat| heartbeat.number == number)?;
+        Some(heartbeat.sent_at)
     }
 
-    /// When the first heartbeat within `window` was sent.
+    /// When the first heartbeat within the last `window` was sent.
     pub(super) fn first_sent_within(&self, now: Instant, window: Duration) -> Option<Instant> {
-        self.sent.iter().map(|(_, at)| *at).find(|at| now.since(*at) < window)
+        self.sent.iter().map(|heartbeat| heartbeat.sent_at).find(|sent_at| now.since(*sent_at) < window)
     }
 
-    /// Counts a voter's grant from `at`, unless it has given a later one.
-    pub(super) fn count_grant(&mut self, from: Member, at: Instant) {
-        let previous = self.grants.get(&from).copied();
-        if previous.is_some_and(|previous| at <= previous) {
-            return;
+    /// Counts a voter's grant from `sent_at`, unless that voter has granted a later heartbeat already.
+    pub(super) fn count_grant(&mut self, voter: Member, sent_at: Instant) {
+        if let Some(previous) = self.granted_at(voter) {
+            if sent_at <= previous {
+                return;
+            }
+
+            // Each voter counts once, so its new grant replaces the previous one.
+            if let Ok(index) = self.sorted.binary_search(&previous) {
+                self.sorted.remove(index);
+            }
         }
-        if let Some(Ok(place)) = previous.map(|previous| self.sorted.binary_search(&previous)) {
-            self.sorted.remove(place);
-        }
-        self.grants.insert(from, at);
-        self.sorted.insert(self.sorted.partition_point(|time| *time <= at), at);
+
+        self.grants.insert(voter, sent_at);
+        let index = self.sorted.partition_point(|time| *time <= sent_at);
+        self.sorted.insert(index, sent_at);
     }
 
-    /// The latest send time from which `others` other voters have granted.
-    pub(super) fn renewed_at(&self, others: usize) -> Option<Instant> {
-        if others == 0 {
+    /// When the lease was last renewed: the latest send time that the grants of `grants_needed` other voters reach.
+    /// Returns `None` if fewer voters have granted anything.
+    pub(super) fn renewed_at(&self, grants_needed: usize) -> Option<Instant> {
+        if grants_needed == 0 {
             // This node alone is a quorum, so its own heartbeat renews the lease.
-            return self.sent.back().map(|(_, at)| *at);
+            return self.sent.back().map(|heartbeat| heartbeat.sent_at);
         }
-        Some(self.sorted[self.sorted.len().checked_sub(others)?])
+
+        // The latest grants form the quorum, and the oldest of those limits the lease.
+        let oldest_of_quorum = self.sorted.len().checked_sub(grants_needed)?;
+        Some(self.sorted[oldest_of_quorum])
     }
 
-    /// The send time of the latest heartbeat that a node has granted.
-    pub(super) fn granted_at(&self, member: Member) -> Option<Instant> {
-        self.grants.get(&member).copied()
+    /// The send time of the latest heartbeat that `voter` has granted.
+    pub(super) fn granted_at(&self, voter: Member) -> Option<Instant> {
+        self.grants.get(&voter).copied()
     }
 
-    /// When the lease ends or ended; `None` if there was none.
-    pub(super) fn end(&self, others: usize, length: Duration) -> Option<Instant> {
-        let Some(at) = self.renewed_at(others) else { return self.carried_over };
-        Some((at + length).max(self.carried_over.unwrap_or(Instant::START)))
+    /// When a lease of this length ends or has ended; `None` if there was none.
+    pub(super) fn end(&self, grants_needed: usize, length: Duration) -> Option<Instant> {
+        let Some(renewed_at) = self.renewed_at(grants_needed) else { return self.carried_over };
+
+        let carried_over = self.carried_over.unwrap_or(Instant::START);
+        Some((renewed_at + length).max(carried_over))
     }
 
-    /// Discards all grants. The lease that they gave still lasts until `end`.
+    /// Discards all grants, including those that are still on their way. The lease that they gave lasts until `end`.
     pub(super) fn carry_over(&mut self, end: Option<Instant>) {
         self.grants.clear();
         self.sorted.clear();
@@ -114,42 +145,51 @@ impl OwnLease {
         self.carried_over = end;
     }
 
-    /// Ends a lease that was [carried over](Self::carry_over) no later than at `end`.
-    pub(super) fn limit_carried_over(&mut self, end: Instant) {
-        self.carried_over = self.carried_over.map(|carried| carried.min(end));
+    /// Ends a lease that was [carried over](Self::carry_over) no later than at `limit`.
+    pub(super) fn limit_carried_over(&mut self, limit: Instant) {
+        self.carried_over = self.carried_over.map(|end| end.min(limit));
     }
 
-    /// Checks the invariants, given the number of the last heartbeat.
-    pub(super) fn check(&self, last: u64) {
-        let numbers = self.sent.iter().map(|(number, _)| *number);
+    /// Checks the invariants, given the number of this node's last heartbeat.
+    pub(super) fn check(&self, last_heartbeat: u64) {
         assert!(self.sent.len() <= SENT_MAX, "the heartbeat history is bounded");
-        assert!(numbers.chain([last + 1]).is_sorted_by(|a, b| a < b), "heartbeat numbers increase");
-        let mut granted: Vec<Instant> = self.grants.values().copied().collect();
-        granted.sort_unstable();
-        assert_eq!(granted, self.sorted, "each voter's grant counts once");
+
+        let next_heartbeat = last_heartbeat + 1;
+        let numbers = self.sent.iter().map(|heartbeat| heartbeat.number).chain([next_heartbeat]);
+        assert!(numbers.is_sorted_by(|earlier, later| earlier < later), "heartbeat numbers increase");
+
+        let mut grant_times: Vec<Instant> = self.grants.values().copied().collect();
+        grant_times.sort_unstable();
+        assert_eq!(grant_times, self.sorted, "each voter's grant counts once");
     }
 }
 
 /// For the model checker: see [`relative`](super::relative).
 impl OwnLease {
     pub(super) fn shift(&mut self, shift: &Shift) {
-        // A grant for an older heartbeat would renew nothing.
-        self.sent.retain(|(_, at)| shift.is_within(shift.lease, *at));
-        self.sent.iter_mut().for_each(|(_, at)| shift.moment(at));
-        for at in self.grants.values_mut().chain(&mut self.sorted) {
-            shift.moment_within(shift.lease, at);
+        // A grant for a heartbeat that is older than a lease would renew nothing.
+        self.sent.retain(|heartbeat| shift.is_within(shift.lease, heartbeat.sent_at));
+        for heartbeat in &mut self.sent {
+            shift.moment(&mut heartbeat.sent_at);
         }
-        self.carried_over.iter_mut().for_each(|at| shift.moment(at));
+
+        for sent_at in self.grants.values_mut().chain(&mut self.sorted) {
+            shift.moment_within(shift.lease, sent_at);
+        }
+        if let Some(end) = &mut self.carried_over {
+            shift.moment(end);
+        }
+
         if !self.held {
             // Only a lease holder accepts assignments, and the next lease sets this again.
             self.began_at_heartbeat = 0;
         }
     }
 
-    pub(super) fn renumber(&mut self, heartbeats: Count, new: &mut Renumber<'_>) {
-        self.began_at_heartbeat = new(heartbeats, self.began_at_heartbeat);
-        for (number, _) in &mut self.sent {
-            *number = new(heartbeats, *number);
+    pub(super) fn renumber(&mut self, heartbeats: Count, renumber: &mut Renumber<'_>) {
+        self.began_at_heartbeat = renumber(heartbeats, self.began_at_heartbeat);
+        for heartbeat in &mut self.sent {
+            heartbeat.number = renumber(heartbeats, heartbeat.number);
         }
     }
 }

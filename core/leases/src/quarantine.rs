@@ -1,36 +1,43 @@
-//! The start-up silence. Grants and votes are not stored, so a node that starts gives none until all that it may have
-//! given before have expired. The silence is extended while nodes with a foreign voter list are serving.
+//! The start-up silence, during which a node does not grant, vote, confirm an expiry or campaign. It still sends
+//! heartbeats, and can obtain a lease.
 //!
-//! A node's first incarnation is the time of day in microseconds. If a peer knows a later one, the node continues at
-//! least a million beyond that: a peer would take the heartbeats of a reused incarnation for duplicates, and answer
-//! them without renewing its grant.
+//! This file's part of the guarantee: grants and votes are not stored, so a node that restarts has forgotten them. It
+//! could confirm that a grant has expired while a peer's lease still rests on it. The silence prevents that by lasting
+//! as long as the longest grant, plus the margin for clock drift.
+//!
+//! A node also *defers* to nodes that serve under a *foreign list*, which is another list of voters than its own. Their
+//! majority need not overlap with this node's, so it stays silent for as long as it keeps hearing of them. See
+//! [`foreign_lists`](super::foreign_lists).
 
 use standin_base::time::{Duration, Instant};
 
 use super::relative::Shift;
 use super::timing::{Timing, with_drift};
 
+/// The times that determine until when this node is silent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Quarantine {
     /// When this node started, or started over with another voter list.
     started_at: Instant,
-    /// When the silence counts from: `started_at`, or the last stall or news of a foreign list during the silence.
+    /// When the start-up silence counts from. This is `started_at`, unless a stall or a foreign list has made it begin
+    /// again.
     counts_from: Instant,
-    /// Until when a node without a lease is silent because of a foreign list.
+    /// Until when this node is silent because of a foreign list, unless it has a lease from a majority.
     defer_until: Instant,
     /// When this node last learnt first-hand that nodes with a foreign list are serving.
     foreign_seen_at: Option<Instant>,
-    /// How much longer than usual the silence lasts, because of [long grants](super::long_grants).
+    /// How much longer than usual the current silence lasts, because of [long grants](super::long_grants).
     extension: Duration,
-    /// The same for the next silence.
+    /// The extension that the next silence needs at least.
     next_extension: Duration,
-    /// Whether this node has no committed list, so that the silence is also its time to hear of an existing cluster.
+    /// Whether this node has no committed voter list. Its silence is then also its time to hear of an existing cluster.
     #[cfg_attr(feature = "serde", serde(default))]
     is_blank: bool,
 }
 
 impl Quarantine {
+    /// A start-up silence that begins now.
     pub(super) const fn new(now: Instant) -> Self {
         Self {
             started_at: now,
@@ -43,79 +50,101 @@ impl Quarantine {
         }
     }
 
-    pub(super) const fn set_blank(&mut self, is_blank: bool) {
-        self.is_blank = is_blank;
+    /// Whether this node has to be silent, for either reason.
+    pub(super) fn applies(&self, now: Instant, timing: &Timing, has_majority_lease: bool) -> bool {
+        let is_deferring = !has_majority_lease && now < self.defer_until;
+        self.is_starting(now, timing) || is_deferring
     }
 
-    /// This node has read no messages from `since` until now. If it is blank and was still silent, it begins again.
-    pub(super) fn stalled(&mut self, since: Instant, now: Instant, timing: &Timing) {
-        if self.is_blank && self.is_starting(since, timing) {
-            self.counts_from = now;
-        }
+    /// Whether the start-up silence still lasts.
+    pub(super) fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
+        now < self.end(timing)
     }
 
-    /// Lengthens the silence unless it is over, and sets the length of later ones.
-    pub(super) fn extend(&mut self, now: Instant, timing: &Timing, extension: Duration) {
-        self.next_extension = extension;
-        if self.is_starting(now, timing) {
-            self.extension = self.extension.max(extension);
-        }
+    /// When the start-up silence ends.
+    pub(super) fn end(&self, timing: &Timing) -> Instant {
+        self.counts_from + with_drift(timing.longest() + self.extension)
     }
 
-    /// Whether this node has to be silent.
-    pub(super) fn applies(&self, now: Instant, timing: &Timing, has_lease: bool) -> bool {
-        self.is_starting(now, timing) || !has_lease && now < self.defer_until
-    }
-
-    /// Whether a foreign list was seen serving first-hand within `span`.
-    pub(super) fn saw_foreign_within(&self, now: Instant, span: Duration) -> bool {
-        self.foreign_seen_at.is_some_and(|at| now < at + span)
-    }
-
-    /// Starts the silence again.
+    /// Begins the start-up silence again, as if this node had just started.
     pub(super) const fn restart(&mut self, now: Instant) {
-        (self.started_at, self.counts_from) = (now, now);
+        self.started_at = now;
+        self.counts_from = now;
+
+        // This compares the raw values, because `Ord::max` is not available in a constant function.
         if self.next_extension.0 > self.extension.0 {
             self.extension = self.next_extension;
         }
     }
 
-    /// Starts the silence again, after losing a conflict with a foreign list.
+    /// Sets the extension for later silences, and lengthens the current one unless it is over.
+    pub(super) fn extend(&mut self, now: Instant, timing: &Timing, extension: Duration) {
+        self.next_extension = extension;
+
+        if self.is_starting(now, timing) {
+            self.extension = self.extension.max(extension);
+        }
+    }
+
+    /// Sets whether this node lacks a committed voter list.
+    pub(super) const fn set_blank(&mut self, is_blank: bool) {
+        self.is_blank = is_blank;
+    }
+
+    /// Records that this node has read no messages from `stalled_at` until now.
+    pub(super) fn record_stall(&mut self, stalled_at: Instant, now: Instant, timing: &Timing) {
+        // A blank node that stalled during its silence may have missed an existing cluster, so it listens again.
+        if self.is_blank && self.is_starting(stalled_at, timing) {
+            self.counts_from = now;
+        }
+    }
+}
+
+/// Deferring to foreign lists.
+impl Quarantine {
+    /// Records that nodes with a foreign list are serving. A start-up silence begins again, and any other lasts half a
+    /// lease.
+    ///
+    /// The news `is_first_hand` if it comes from one of those nodes, rather than from a node that passes the warning
+    /// on.
+    pub(super) fn defer(&mut self, now: Instant, timing: &Timing, is_first_hand: bool) {
+        if self.is_starting(now, timing) {
+            self.counts_from = now;
+        }
+        self.defer_until = now + Duration(timing.lease.0 / 2);
+
+        if is_first_hand {
+            self.foreign_seen_at = Some(now);
+        }
+    }
+
+    /// Begins the start-up silence again, because this node has lost a conflict with a foreign list.
     pub(super) const fn restart_behind_foreign(&mut self, now: Instant) {
         self.restart(now);
         self.foreign_seen_at = Some(now);
     }
 
-    /// Nodes with a foreign list are serving: a start-up silence begins again, any other lasts half a lease.
-    pub(super) fn defer(&mut self, now: Instant, timing: &Timing, first_hand: bool) {
-        if self.is_starting(now, timing) {
-            self.counts_from = now;
-        }
-        self.defer_until = now + Duration(timing.lease.0 / 2);
-        if first_hand {
-            self.foreign_seen_at = Some(now);
-        }
-    }
-
-    /// The nodes that serve use this node's list: drops what foreign lists have added to the silence.
+    /// Drops what foreign lists have added to the silence, because the nodes that serve use this node's list.
     pub(super) const fn stop_deferring(&mut self) {
-        (self.counts_from, self.defer_until, self.foreign_seen_at) = (self.started_at, Instant::START, None);
+        self.counts_from = self.started_at;
+        self.defer_until = Instant::START;
+        self.foreign_seen_at = None;
     }
 
-    /// Whether the start-up silence lasts.
-    pub(super) fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
-        now < self.end(timing)
+    /// Whether this node has learnt first-hand, within the last `window`, that nodes with a foreign list are serving.
+    pub(super) fn saw_foreign_within(&self, now: Instant, window: Duration) -> bool {
+        self.foreign_seen_at.is_some_and(|seen_at| now < seen_at + window)
     }
+}
 
-    pub(super) fn end(&self, timing: &Timing) -> Instant {
-        self.counts_from + with_drift(timing.longest() + self.extension)
-    }
-
-    /// For the model checker: see [`relative`](super::relative).
+/// For the model checker: see [`relative`](super::relative).
+impl Quarantine {
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.moment(&mut self.started_at);
         shift.moment(&mut self.counts_from);
         shift.deadline(&mut self.defer_until);
-        self.foreign_seen_at.iter_mut().for_each(|at| shift.moment(at));
+        if let Some(seen_at) = &mut self.foreign_seen_at {
+            shift.moment(seen_at);
+        }
     }
 }
