@@ -1,4 +1,12 @@
-//! What a node does as the leader: runs the rounds of [`Leader`] and answers the caller's questions about the cluster.
+//! Connects the [`Leader`] to the rest of its node: runs its rounds, answers the caller's questions about the cluster, and
+//! chooses a successor when leadership should move.
+//!
+//! The caller sets a *goal*, which names a node for each address. In each *round* the leader sends the nodes *assignments*
+//! that approach the goal, and it assigns an address only when no other node may have it. The leading node is no exception:
+//! it reports to itself, and its assignments pass the same checks as those that arrive in a message.
+//!
+//! A node *hears* another if it has recently received any message from it. It *reaches* another, which is then *live*, if it
+//! has given it a grant that has not expired. That takes a link that works both ways.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -53,36 +61,45 @@ impl Leases {
 
             // After a pair's split, the caller may already count an address for the other node.
             let mut holds = assigned.clone();
-            for (_, other) in reports.iter().filter(|(other, _)| other != member) {
-                holds = difference(&holds, &other.lists().holds).copied().collect();
+            for (other, other_report) in reports.iter() {
+                if other != member {
+                    holds = difference(&holds, &other_report.lists().holds).copied().collect();
+                }
             }
 
-            if let Some(lists) = &mut reports[index].1.lists {
+            let (_, report) = &mut reports[index];
+            if let Some(lists) = &mut report.lists {
                 Arc::make_mut(lists).holds = holds;
             }
         }
     }
 
-    /// One round of the leader: its own report, expiry queries, assignments. Its own assignment applies immediately.
+    /// Runs one round of the leader, which sends expiry queries and assignments. Does nothing on other nodes.
     pub(super) fn lead(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if !self.leads() {
             return;
         }
-        let (report, frozen) = (self.report(now), self.voters_are_changing(now));
-        let timeout = self.mode().is_quorum_alone().then(|| self.peer_timeout());
-        let apart_at = self.partner().map(|_| self.apart_at());
+
+        // These need the whole node, so they are computed before the leader is borrowed from it.
+        let own_report = self.report(now);
+        let voters_are_changing = self.voters_are_changing(now);
+        let peer_timeout = self.mode().is_quorum_alone().then(|| self.peer_timeout());
+        let apart_at = self.partner().is_some().then(|| self.apart_at());
+
         let Some(leader) = self.election.as_leader_mut() else { return };
-        leader.set_frozen(frozen);
-        leader.record_report(self.me, &report);
-        let (first_new, unreachable) = (out.len(), leader.unreachable().to_vec());
+        leader.set_frozen(voters_are_changing);
+        leader.record_report(self.me, &own_report);
+
+        let first_new_effect = out.len();
+        let unreachable_before = leader.unreachable().to_vec();
         let mut view = View {
             now,
             me: self.me,
             voters: self.voters.all(),
-            timeout,
+            peer_timeout,
             apart_at,
             timing: self.timing,
-            reaches: report.reaches,
+            reached: own_report.reaches,
             peers: &self.peers,
             lease: &self.lease,
             grants: &mut self.grants,
@@ -90,30 +107,40 @@ impl Leases {
             plants: self.plants,
         };
         let successor = leader.poll(&mut view, out);
-        if leader.take_goal_outdated() || leader.unreachable() != unreachable {
+
+        // The caller computes a new goal when this counter changes.
+        let is_goal_outdated = leader.take_goal_outdated();
+        if is_goal_outdated || leader.unreachable() != unreachable_before {
             self.offers_changed += 1;
         }
-        let to_me = |effect: &mut Effect| matches!(effect, Effect::Send(to, _) if *to == self.me);
-        let loopback: Vec<Effect> =
-            if out.len() > first_new { out.extract_if(first_new.., to_me).collect() } else { Vec::new() };
-        for effect in loopback {
-            let Effect::Send(
-                _,
-                Message::Order { term, life: incarnation, answers: heartbeat, number, addresses },
-            ) = effect
-            else {
-                unreachable!("a leader sends itself only assignments");
-            };
-            self.on_assignment(now, Assignment { term, incarnation, heartbeat, number, addresses }, out);
+
+        if out.len() > first_new_effect {
+            self.deliver_own_assignments(now, first_new_effect, out);
         }
         if let Some(successor) = successor {
             self.transfer_leadership(successor, out);
         }
     }
 
-    /// Transfers leadership to a node that hears one which this node does not reach, hears the `needed` ones, and is
-    /// connected at least as well.
-    /// Returns whether there is one. Excluded nodes get no grants, so this goes by what the nodes hear.
+    /// Takes the assignments that the leader has sent to itself out of `out[first_effect..]`, and handles them at once.
+    fn deliver_own_assignments(&mut self, now: Instant, first_effect: usize, out: &mut Vec<Effect>) {
+        let own: Vec<Effect> = out
+            .extract_if(first_effect.., |effect| matches!(effect, Effect::Send(to, _) if *to == self.me))
+            .collect();
+
+        for effect in own {
+            let Effect::Send(_, message) = effect else { unreachable!("only messages were taken out") };
+            let Message::Order { term, life: incarnation, answers: heartbeat, number, addresses } = message
+            else {
+                unreachable!("a leader sends itself only assignments");
+            };
+            self.on_assignment(now, Assignment { term, incarnation, heartbeat, number, addresses }, out);
+        }
+    }
+
+    /// If this node leads and does not hear the node `unreachable`, transfers leadership to a lease holder that does. The
+    /// successor must also hear all `needed` nodes, and be connected at least as well as this one. Returns whether
+    /// leadership was transferred.
     pub fn transfer_leadership_towards(
         &mut self,
         now: Instant,
@@ -121,19 +148,24 @@ impl Leases {
         needed: &[Member],
         out: &mut Vec<Effect>,
     ) -> bool {
-        let own = self.others().filter(|other| self.is_live(now, *other)).count() as u32;
-        let qualifies = |(member, report): &(&Member, &Report)| {
+        let is_heard = self.silence(now, unreachable).is_some_and(|silence| silence < self.timing.lease);
+        if !self.leads() || is_heard {
+            return false;
+        }
+
+        // An excluded node gets no grants, so nobody reaches it. What the candidates hear counts instead.
+        let own_reach = self.live_peer_count(now);
+        let candidates = self.peers.reports().iter().filter(|(member, report)| {
             report.leased
                 && self.is_live(now, **member)
                 && report.hears.contains(unreachable)
-                && needed.iter().all(|one| one == *member || report.hears.contains(*one))
-                && report.hears.len() >= own
-        };
-        let best = self.peers.reports().iter().filter(qualifies).max_by_key(|(_, report)| report.hears.len());
-        let is_cut = self.silence(now, unreachable).is_none_or(|silence| silence >= self.timing.lease);
-        let Some(successor) = best.map(|(member, _)| *member).filter(|_| self.leads() && is_cut) else {
+                && needed.iter().all(|node| node == *member || report.hears.contains(*node))
+                && report.hears.len() as usize >= own_reach
+        });
+        let Some((&successor, _)) = candidates.max_by_key(|(_, report)| report.hears.len()) else {
             return false;
         };
+
         self.transfer_leadership(successor, out);
         true
     }
@@ -146,14 +178,21 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         // A node that reaches fewer nodes than this one would hand leadership back.
-        let own = self.others().filter(|other| self.is_live(now, *other)).count() as u32;
-        let qualifies = |(member, report): &(&Member, &Report)| {
-            report.leased && eligible(member) && self.is_live(now, **member) && report.reaches.len() >= own
-        };
-        let best =
-            self.peers.reports().iter().filter(qualifies).max_by_key(|(_, report)| report.reaches.len());
-        if let Some(successor) = best.map(|(member, _)| *member) {
+        let own_reach = self.live_peer_count(now);
+        let candidates = self.peers.reports().iter().filter(|(member, report)| {
+            report.leased
+                && eligible(member)
+                && self.is_live(now, **member)
+                && report.reaches.len() as usize >= own_reach
+        });
+
+        if let Some((&successor, _)) = candidates.max_by_key(|(_, report)| report.reaches.len()) {
             self.transfer_leadership(successor, out);
         }
+    }
+
+    /// How many other voters this node reaches.
+    pub(super) fn live_peer_count(&self, now: Instant) -> usize {
+        self.others().filter(|other| self.is_live(now, *other)).count()
     }
 }

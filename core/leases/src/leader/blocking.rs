@@ -1,14 +1,17 @@
-//! No node can block the leader for ever. If a node reaches only others, leadership moves to a better connected
-//! node. If there is none, or if a node does not accept its assignment, that node is excluded until its lease has
-//! expired.
+//! Keeps a single node from blocking the leader for ever.
 //!
-//! Times are those of the normal timing.
+//! The leader moves an address only after its holder has released it, or a majority has confirmed that the holder's lease
+//! has expired. A node *blocks* if neither happens: it renews its lease through other voters although the leader does not
+//! reach it (has no unexpired grant to it), or it does not report or accept its assignments. The leader then hands over to
+//! a better connected node, or *excludes* the blocking one: its heartbeats tell the voters to give that node no grants.
 //!
-//! 1. The leader's grant to a node expired 300 ms ago, but no majority confirms. If a lease holder reaches that node,
-//!    and more nodes than the leader does, the leader transfers leadership to it.
+//! These rules serve availability. Safety does not depend on them, because an excluded node's addresses still move only
+//! after its revocation. Times are those of the normal timing.
+//!
+//! 1. If the leader's grant to a node expired 300 ms ago and no majority confirms the expiry, the leader looks for a lease
+//!    holder that reaches that node, and more nodes than the leader does. If there is one, it becomes the successor.
 //! 2. Otherwise the leader excludes the node after 1 s. It also excludes a node that has not reported, or has
-//!    acknowledged none of its assignments, for 1 s. No voter grants to an excluded node, so its lease expires and its addresses
-//!    fail over.
+//!    acknowledged none of its assignments, for 1 s. The node's lease then expires, and its addresses fail over.
 //! 3. An exclusion lasts 1 s, doubling each time up to 64 s, and in any case until the node is revoked and has granted
 //!    a heartbeat of the last second. In a pair a lease needs no grants, so a silent node is not excluded, and an
 //!    exclusion ends without a revocation.
@@ -17,114 +20,166 @@
 
 use standin_base::time::{Duration, Instant};
 
-use super::{Leader, NodeRecord, View};
-use crate::message::Report;
+use super::{Leader, View};
 use crate::{Member, Members, Plant};
 
 /// How long a node may be reachable only by others before the leader looks for a successor.
 pub(super) const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
-/// How long a node may fail to report or to accept its assignment before it is excluded.
+/// How long a node may block before it is excluded.
 const BLOCKED_MAX: Duration = Duration::from_secs(1);
-/// The minimum length of a node's first exclusion. It doubles each time.
-const EXCLUSION: Duration = Duration::from_secs(1);
+/// The minimum length of a node's first exclusion.
+const FIRST_EXCLUSION: Duration = Duration::from_secs(1);
+/// How often that length doubles for a node that is excluded again and again.
 const EXCLUSION_DOUBLINGS_MAX: u32 = 6;
 
-/// Tracks a node that blocks progress.
+/// Whether a node blocks the leader, and whether it is excluded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Blocked {
+    /// Since when the leader has been waiting for the node.
     pub(super) since: Option<Instant>,
-    /// The earliest end of its exclusion, which also lasts until its lease has expired.
+    /// The earliest end of the node's exclusion. The node stays excluded while this is set, even after that time.
     pub(super) excluded_until: Option<Instant>,
+    /// How often this leader has excluded the node.
     exclusions: u32,
+}
+
+impl Blocked {
+    /// Records that the leader is waiting for the node, and returns for how long it has been.
+    fn keep_waiting(&mut self, now: Instant) -> Duration {
+        let since = *self.since.get_or_insert(now);
+        now.since(since)
+    }
+
+    fn begin_exclusion(&mut self, now: Instant) {
+        let doublings = self.exclusions.min(EXCLUSION_DOUBLINGS_MAX);
+        self.excluded_until = Some(now + FIRST_EXCLUSION.times(1 << doublings));
+        self.exclusions += 1;
+    }
+
+    const fn end_exclusion(&mut self) {
+        self.excluded_until = None;
+        self.since = None;
+    }
 }
 
 impl Leader {
     /// The nodes that nobody may grant to.
     pub(crate) fn excluded(&self) -> Members {
-        let excluded = self.blocked.iter().filter(|(_, blocked)| blocked.excluded_until.is_some());
-        excluded.map(|(member, _)| *member).collect()
+        self.blocked
+            .iter()
+            .filter(|(_, blocked)| blocked.excluded_until.is_some())
+            .map(|(member, _)| *member)
+            .collect()
     }
 
-    /// A node has acknowledged a newer assignment. While thousands of addresses move, another one is always on its way,
-    /// so only the time since the last acknowledgement counts.
+    /// Records that a node has acknowledged a newer assignment. While thousands of addresses move, another one is always on
+    /// its way, so only the time since the last acknowledgement counts.
     pub(super) fn record_progress(&mut self, member: Member) {
         if let Some(blocked) = self.blocked.get_mut(&member) {
             blocked.since = None;
         }
     }
 
-    /// Tracks how long a node has blocked progress, and excludes it if that is too long. Returns whether it has been
+    /// Tracks how long a voter has blocked the leader, and begins or ends its exclusion. Returns whether it has been
     /// unreachable for long enough to look for a better leader.
     pub(super) fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> bool {
-        let (now, is_reachable, is_expired) = (view.now, view.reaches(voter), self.is_expired(voter));
-        let behind = |node: &NodeRecord| {
-            let assignments =
-                node.incarnation.and_then(|incarnation| self.assignments.get(&(voter, incarnation)));
-            node.leased
-                && assignments
-                    .is_some_and(|assignments| assignments.iter().any(|(number, _)| *number > node.accepted))
+        let now = view.now;
+        let is_reachable = view.reaches(voter);
+        let is_expired = self.is_expired(voter);
+        let is_blocking = if is_expired {
+            false
+        } else if is_reachable {
+            self.awaits_report_of(voter)
+        } else {
+            // A node of a pair grants itself its lease, which may also outlast the pair. No exclusion would end that lease.
+            !view.is_pair() && !view.grants.may_have_own_lease(now, voter)
         };
-        // The lease of a pair's node needs no grants, so an exclusion does not end it.
-        let pair_timeout = view.timeout.filter(|_| !view.plants.has(Plant::PartnerStaysExcluded));
-        let is_pair = pair_timeout.is_some();
-        // No exclusion ends such a lease after the pair has grown either, so the leader's wait for it does not count.
-        let has_own_lease = is_pair || view.grants.may_have_own_lease(now, voter);
-        let blocks = !is_expired
-            && if is_reachable { self.nodes.get(&voter).is_none_or(behind) } else { !has_own_lease };
-        // A stall that the lease would survive is no reason for an exclusion. Nor is a partner's silence, and that counts
-        // as reachable until the timeout.
-        let blocked_max = BLOCKED_MAX.max(view.timing.lease).max(pair_timeout.unwrap_or_default());
-        // Only a majority of the others can confirm its expiry. Without one, an exclusion would never end.
-        let is_needed = || {
-            !is_expired
-                && view.timeout.is_none()
-                && !view.has_majority_without(voter)
-                && !view.plants.has(Plant::NeededNodeIsExcluded)
-        };
+
+        // An excluded node stays so until it grants again, and its exclusion has done its work or cannot do it (rules 3 and 4).
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.excluded_until {
-            if view.answers(voter) && (now >= until && (is_expired || is_pair) || is_needed()) {
-                (blocked.excluded_until, blocked.since) = (None, None);
+            let has_done_its_work = now >= until && (is_expired || view.is_pair());
+            if view.has_granted_recently(voter)
+                && (has_done_its_work || (!is_expired && view.is_needed_for_majority(voter)))
+            {
+                blocked.end_exclusion();
             }
             return false;
         }
+
+        // A revoked voter that only others reach blocks nothing, but it may be the only one that can serve some address.
         if is_expired && !is_reachable && view.better_leader(voter).is_some() {
-            // The voter is back but out of this node's reach, and may be the only one that can serve some address.
-            return now.since(*blocked.since.get_or_insert(now)) >= BLOCKED_MAX;
+            return blocked.keep_waiting(now) >= BLOCKED_MAX;
         }
-        if !blocks {
+
+        if !is_blocking {
             blocked.since = None;
             return false;
         }
-        let waited = now.since(*blocked.since.get_or_insert(now));
-        if waited >= blocked_max && !is_needed() && !view.plants.has(Plant::WaitsForEver) {
-            blocked.excluded_until =
-                Some(now + EXCLUSION.times(1 << blocked.exclusions.min(EXCLUSION_DOUBLINGS_MAX)));
-            blocked.exclusions += 1;
+
+        let waited = blocked.keep_waiting(now);
+        if waited >= view.exclusion_delay()
+            && !view.is_needed_for_majority(voter)
+            && !view.plants.has(Plant::WaitsForEver)
+        {
+            blocked.begin_exclusion(now);
         }
+
         !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX)
+    }
+
+    /// Whether a voter has not reported in this term, or has a lease and an assignment that it has not acknowledged.
+    fn awaits_report_of(&self, voter: Member) -> bool {
+        let Some(node) = self.nodes.get(&voter) else { return true };
+        let Some(incarnation) = node.incarnation else { return false };
+        let Some(pending) = self.assignments.get(&(voter, incarnation)) else { return false };
+        node.leased && pending.iter().any(|assignment| assignment.number > node.accepted)
     }
 }
 
 impl View<'_> {
-    /// Whether a node has granted a recent heartbeat. Sending is not enough: it may receive everything far too late.
-    fn answers(&self, member: Member) -> bool {
+    /// In a pair, the silence after which the partner counts as expired.
+    fn pair_timeout(&self) -> Option<Duration> {
+        if self.plants.has(Plant::PartnerStaysExcluded) { None } else { self.peer_timeout }
+    }
+
+    fn is_pair(&self) -> bool {
+        self.pair_timeout().is_some()
+    }
+
+    /// How long a node may block before it is excluded.
+    fn exclusion_delay(&self) -> Duration {
+        // A stall that the lease would survive is no reason for an exclusion. Nor is a partner's silence before the timeout.
+        BLOCKED_MAX.max(self.timing.lease).max(self.pair_timeout().unwrap_or_default())
+    }
+
+    /// Whether a node has granted a recent heartbeat of the leader. That the node sends is not enough: it may receive
+    /// everything far too late.
+    fn has_granted_recently(&self, member: Member) -> bool {
         member == self.me
-            || self.lease.granted_at(member).is_some_and(|sent| self.now.since(sent) < BLOCKED_MAX)
+            || self.lease.granted_at(member).is_some_and(|sent_at| self.now.since(sent_at) < BLOCKED_MAX)
     }
 
-    fn has_majority_without(&self, member: Member) -> bool {
-        let others = self.voters.iter().filter(|voter| **voter != member && self.answers(**voter));
-        others.count() > self.voters.len() / 2
+    /// Whether too few other voters are left to confirm a node's expiry, so that its exclusion would never end.
+    fn is_needed_for_majority(&self, member: Member) -> bool {
+        // Where a single node is a quorum, an expiry needs no confirmations.
+        if self.peer_timeout.is_some() || self.plants.has(Plant::NeededNodeIsExcluded) {
+            return false;
+        }
+
+        let others =
+            self.voters.iter().filter(|voter| **voter != member && self.has_granted_recently(**voter));
+        others.count() <= self.voters.len() / 2
     }
 
-    /// A lease holder that reaches the `unreachable` node, and more nodes than the leader does.
+    /// The best connected lease holder that reaches the `unreachable` node, if it reaches more nodes than the leader does.
     pub(super) fn better_leader(&self, unreachable: Member) -> Option<Member> {
-        let able = |(member, report): &(&Member, &Report)| {
+        let candidates = self.peers.reports().iter().filter(|(member, report)| {
             self.reaches(**member) && report.leased && report.reaches.contains(unreachable)
-        };
-        let best = self.peers.reports().iter().filter(able).max_by_key(|(_, report)| report.reaches.len())?;
-        (best.1.reaches.len() > self.reaches.len()).then_some(*best.0)
+        });
+        let (best, report) = candidates.max_by_key(|(_, report)| report.reaches.len())?;
+
+        (report.reaches.len() > self.reached.len()).then_some(*best)
     }
 }

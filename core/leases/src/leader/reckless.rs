@@ -1,27 +1,51 @@
-//! A planted bug: a leader that ignores who holds what.
+//! A deliberate bug for the simulator: a leader that assigns addresses at random, also to several nodes at once.
+//!
+//! It shows that safety does not depend on the leader. Each node also needs the voters' permit for an address, or in a pair
+//! its partner's consent, and that alone must prevent split brain. No daemon runs this code.
 
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
 
 use super::{Leader, View};
 use crate::lists::Addresses;
+use crate::{Plant, Plants};
 
-/// How long an assignment lasts: alternately less than a lease, and long enough for a refusal to be reported.
-const PERIODS: [Duration; 2] = [Duration::from_millis(130), Duration::from_secs(3)];
+/// A time between two draws that is shorter than a lease.
+const SHORT_PERIOD: Duration = Duration::from_millis(130);
+/// A time between two draws that is long enough for a node to report a refusal.
+const LONG_PERIOD: Duration = Duration::from_secs(3);
+/// The chance that a node is assigned an address, in parts per million.
+const CHANCE: u32 = 500_000;
+
+/// Whether the planted bug is one of those that need this leader.
+pub(super) fn is_planted(plants: Plants) -> bool {
+    plants.has(Plant::RecklessLeader)
+        || plants.has(Plant::RecklessLeaderIsObeyed)
+        || plants.has(Plant::LeaseOutlastsPermit)
+}
 
 impl Leader {
-    /// Gives each node about half of the addresses.
+    /// Assigns each voter about half of the addresses, whoever holds them.
     #[cold]
     pub(super) fn assign_at_random(&mut self, view: &mut View<'_>) {
-        let period = PERIODS[(view.now.0 / PERIODS[1].0 % 2) as usize];
+        // Phases with short and with long periods alternate. All rounds within a period have the same seed.
+        let phase = view.now.0 / LONG_PERIOD.0;
+        let period = if phase.is_multiple_of(2) { SHORT_PERIOD } else { LONG_PERIOD };
         let mut rng = Rng::new(view.now.0 / period.0, self.term.life);
+
         // The goal depends on what is assigned. If the draws depended on the goal alone, the two could alternate without end.
-        let mut all: Addresses = self.goal.iter().flatten().map(|(address, _)| *address).collect();
+        let mut addresses: Addresses = self.goal.iter().flatten().map(|(address, _)| *address).collect();
         for node in self.nodes.values() {
-            all.merge(&node.may_hold);
+            addresses.merge(&node.may_hold);
         }
+
         for &member in view.voters {
-            let drawn = all.iter().copied().filter(|_| rng.chance(500_000)).collect();
+            let mut drawn = Addresses::new();
+            for &address in &addresses {
+                if rng.chance(CHANCE) {
+                    drawn.insert(address);
+                }
+            }
             self.record_assignment(view, member, drawn);
         }
     }

@@ -1,4 +1,6 @@
-//! The leader's times and counters in relative form, for the model checker: see [`relative`](crate::relative).
+//! The leader's part of the [normal form](crate::relative), by which the model checker recognises equivalent states.
+//!
+//! No daemon runs this code. A new time in [`Leader`] belongs in `shift`, and a new counter in `renumber`.
 
 use super::{ASSIGNMENT_RESEND, Leader};
 use crate::Member;
@@ -6,40 +8,66 @@ use crate::relative::{Count, Renumber, Shift};
 use crate::timing::LONGEST;
 
 impl Leader {
+    /// Shifts all times to the fixed present, and drops the entries that are too old to have an effect.
     pub(crate) fn shift(&mut self, shift: &Shift) {
+        if let Some(since) = &mut self.since {
+            shift.moment(since);
+        }
+        shift.moment(&mut self.due);
+
         for query in self.queries.values_mut() {
             shift.moment(&mut query.started_at);
             shift.moment(&mut query.sent);
         }
+
         for blocked in self.blocked.values_mut() {
-            blocked.since.iter_mut().for_each(|at| shift.moment(at));
-            blocked.excluded_until.iter_mut().for_each(|at| shift.deadline(at));
+            if let Some(since) = &mut blocked.since {
+                shift.moment(since);
+            }
+            if let Some(until) = &mut blocked.excluded_until {
+                shift.deadline(until);
+            }
         }
-        self.since.iter_mut().for_each(|at| shift.moment(at));
-        self.sent.retain(|_, at| shift.is_within(ASSIGNMENT_RESEND, *at));
-        self.sent.values_mut().for_each(|at| shift.moment(at));
-        self.revoked.retain(|(.., at)| shift.is_within(LONGEST, *at));
-        self.revoked.iter_mut().for_each(|(.., at)| shift.moment(at));
-        shift.moment(&mut self.due);
+
+        // An assignment that was sent longer ago is due again, just like one that was never sent.
+        self.sent.retain(|_, sent_at| shift.is_within(ASSIGNMENT_RESEND, *sent_at));
+        for sent_at in self.sent.values_mut() {
+            shift.moment(sent_at);
+        }
+
+        // The leader no longer repeats older revocations.
+        self.revoked.retain(|revocation| shift.is_within(LONGEST, revocation.revoked_at));
+        for revocation in &mut self.revoked {
+            shift.moment(&mut revocation.revoked_at);
+        }
     }
 
-    pub(crate) fn renumber(&mut self, me: Member, new: &mut Renumber<'_>) {
-        self.term.renumber(new);
+    /// Replaces each counter by the value that `map` returns for it. `me` is the leading node.
+    pub(crate) fn renumber(&mut self, me: Member, map: &mut Renumber<'_>) {
+        self.term.renumber(map);
+
         for (member, node) in &mut self.nodes {
-            node.incarnation = node.incarnation.map(|incarnation| new(Count::Life(*member), incarnation));
-            node.accepted = new(Count::Order(me), node.accepted);
-        }
-        for ((member, incarnation), mut assignments) in core::mem::take(&mut self.assignments) {
-            for (number, _) in &mut assignments {
-                *number = new(Count::Order(me), *number);
+            if let Some(incarnation) = &mut node.incarnation {
+                *incarnation = map(Count::Life(*member), *incarnation);
             }
-            self.assignments.insert((member, new(Count::Life(member), incarnation)), assignments);
+            node.accepted = map(Count::Order(me), node.accepted);
         }
+
+        // The incarnation is part of the key, so each entry has to be inserted again.
+        for ((member, incarnation), mut pending) in core::mem::take(&mut self.assignments) {
+            for assignment in &mut pending {
+                assignment.number = map(Count::Order(me), assignment.number);
+            }
+            let incarnation = map(Count::Life(member), incarnation);
+            self.assignments.insert((member, incarnation), pending);
+        }
+
         for query in self.queries.values_mut() {
-            query.number = new(Count::Order(me), query.number);
+            query.number = map(Count::Order(me), query.number);
         }
-        for (member, incarnation, _) in &mut self.revoked {
-            *incarnation = new(Count::Life(*member), *incarnation);
+
+        for revocation in &mut self.revoked {
+            revocation.incarnation = map(Count::Life(revocation.member), revocation.incarnation);
         }
     }
 }

@@ -1,123 +1,151 @@
-//! Tests of the leader's assignments.
+//! Tests of the leader's assignments, expiry queries and exclusions. They run its rounds without the rest of a node.
 
 use alloc::sync::Arc;
 
 use super::*;
 use crate::message::Lists;
 
-#[test]
-fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
-    let (me, other) = (Member(0), Member(1));
-    let address = IpAddr::from([10, 0, 0, 1]);
-    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
-    let (mut grants, peers, mut sequence) = (Grants::default(), Peers::default(), 0);
-    grants.request(Instant::START, other, (1, 1), Duration::from_secs(1), true);
-    let mut assignments = |order: u64, holds: &[IpAddr]| {
-        let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
-        let own = Report { life: 1, order: 9, leased: true, ..Report::default() };
-        let digest = lists.digest();
-        leader.record_report(me, &own);
-        leader.record_report(other, &Report { order, digest, lists: Some(Arc::new(lists)), ..own });
-        leader.set_goal(BTreeMap::from([(address, other)]));
-        let mut out = Vec::new();
+/// The leading node.
+const ME: Member = Member(0);
+
+/// A leader, with the parts of its node's state that a round needs.
+struct Fixture {
+    leader: Leader,
+    voters: Vec<Member>,
+    grants: Grants,
+    lease: OwnLease,
+    /// The number of the last assignment or expiry query.
+    sequence: u64,
+}
+
+impl Fixture {
+    /// A new leader of this many voters, which has not heard from any.
+    fn new(voters: u32) -> Self {
+        let undoes_lapses = false;
+        Self {
+            leader: Leader::new(Term { number: 1, leader: ME, life: 1 }, undoes_lapses),
+            voters: (0..voters).map(Member).collect(),
+            grants: Grants::default(),
+            lease: OwnLease::default(),
+            sequence: 0,
+        }
+    }
+
+    /// The leader grants the heartbeat with this number of a node's first incarnation, and so reaches it for a second.
+    fn grant(&mut self, now: Instant, member: Member, heartbeat: u64) {
+        self.grants.request(now, member, (1, heartbeat), Duration::from_secs(1), true);
+    }
+
+    /// Runs one round, and returns the messages that it sends to single nodes.
+    fn poll(&mut self, now: Instant) -> Vec<Message> {
         let mut view = View {
-            now: Instant::START,
-            me,
-            voters: &[me, other],
+            now,
+            me: ME,
+            voters: &self.voters,
             timing: Timing::NORMAL,
             apart_at: None,
-            timeout: None,
-            reaches: Members::default(),
-            peers: &peers,
-            lease: &OwnLease::default(),
-            grants: &mut grants,
-            sequence: &mut sequence,
+            peer_timeout: None,
+            reached: Members::default(),
+            peers: &Peers::default(),
+            lease: &self.lease,
+            grants: &mut self.grants,
+            sequence: &mut self.sequence,
             plants: Plants::default(),
         };
-        leader.poll(&mut view, &mut out);
-        let number = |effect| {
-            let Effect::Send(_, Message::Order { number, .. }) = effect else { return None };
-            Some(number)
-        };
-        out.into_iter().filter_map(number).collect::<Vec<_>>()
-    };
-    assert_eq!(assignments(0, &[]), [1]);
-    assert_eq!(assignments(1, &[address]), []);
+        let mut out = Vec::new();
+        self.leader.poll(&mut view, &mut out);
+
+        let mut messages = Vec::new();
+        for effect in out {
+            if let Effect::Send(_, message) = effect {
+                messages.push(message);
+            }
+        }
+        messages
+    }
+
+    /// Records a node's report and runs a round. Returns the numbers of the assignments that the leader sends.
+    fn assignments_after(&mut self, member: Member, report: &Report) -> Vec<u64> {
+        self.leader.record_report(member, report);
+
+        let mut numbers = Vec::new();
+        for message in self.poll(Instant::START) {
+            if let Message::Order { number, .. } = message {
+                numbers.push(number);
+            }
+        }
+        numbers
+    }
+}
+
+/// The report of a lease holder that has accepted the assignment with this number, and holds these addresses.
+fn report(accepted: u64, holds: &[IpAddr]) -> Report {
+    let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
+    Report {
+        life: 1,
+        order: accepted,
+        leased: true,
+        digest: lists.digest(),
+        lists: Some(Arc::new(lists)),
+        ..Report::default()
+    }
+}
+
+#[test]
+fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
+    let other = Member(1);
+    let address = IpAddr::from([10, 0, 0, 1]);
+    let mut fixture = Fixture::new(2);
+    fixture.grant(Instant::START, other, 1);
+    fixture.leader.record_report(ME, &report(9, &[]));
+    fixture.leader.set_goal(BTreeMap::from([(address, other)]));
+
+    assert_eq!(fixture.assignments_after(other, &report(0, &[])), [1]);
+    assert_eq!(fixture.assignments_after(other, &report(1, &[address])), []);
+
     // The node used external placement meanwhile, and holds nothing.
-    assert_eq!(assignments(1, &[]), [2]);
+    assert_eq!(fixture.assignments_after(other, &report(1, &[])), [2]);
 }
 
 #[test]
 fn no_confirmation_is_valid_beyond_the_silence_of_a_restarted_voter() {
-    let (me, timing) = (Member(0), Timing::NORMAL);
-    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
-    let (mut grants, mut sequence, mut out) = (Grants::default(), 0, Vec::new());
+    let mut fixture = Fixture::new(3);
+
+    // Nobody confirms, so the validity doubles with each query until it reaches its limit.
+    let mut longest = Duration::ZERO;
     for second in 1..10 {
-        let mut view = View {
-            now: Instant::START + Duration::from_secs(second),
-            me,
-            voters: &[0, 1, 2].map(Member),
-            timing,
-            apart_at: None,
-            timeout: None,
-            reaches: Members::default(),
-            peers: &Peers::default(),
-            lease: &OwnLease::default(),
-            grants: &mut grants,
-            sequence: &mut sequence,
-            plants: Plants::default(),
-        };
-        leader.poll(&mut view, &mut out);
+        for message in fixture.poll(Instant::START + Duration::from_secs(second)) {
+            if let Message::HasEnded { lasts: validity, .. } = message {
+                longest = longest.max(validity);
+            }
+        }
     }
-    let validity = |effect| {
-        let Effect::Send(_, Message::HasEnded { lasts, .. }) = effect else { return None };
-        Some(lasts)
-    };
-    assert_eq!(out.into_iter().filter_map(validity).max(), Some(timing.longest()));
+
+    assert_eq!(longest, Timing::NORMAL.longest());
 }
 
 /// The nodes that a leader excludes while it sends node 1 another assignment every 30 ms, for three seconds.
 /// `acknowledges` turns the number of the last assignment into the one that the node reports.
 fn excluded_while_the_goal_changes(acknowledges: impl Fn(u64) -> u64) -> Members {
-    let voters = [0, 1, 2].map(Member);
-    let [me, busy, idle] = voters;
-    let mut leader = Leader::new(Term { number: 1, leader: me, life: 1 }, false);
-    let mut grants = Grants::default();
-    let mut lease = OwnLease::default();
-    let mut sequence = 0;
-    let mut last_assignment = 0;
+    let busy = Member(1);
+    let idle = Member(2);
+    let mut fixture = Fixture::new(3);
 
     for step in 1..=100 {
         let now = Instant::START + Duration::from_millis(30 * u64::from(step));
         for member in [busy, idle] {
-            grants.request(now, member, (1, step.into()), Duration::from_secs(1), true);
-            lease.count_grant(member, now);
+            fixture.grant(now, member, step.into());
+            fixture.lease.count_grant(member, now);
         }
 
-        let settled = Report { life: 1, order: 1, leased: true, ..Report::default() };
-        leader.record_report(me, &settled);
-        leader.record_report(idle, &settled);
-        leader.record_report(busy, &Report { order: acknowledges(last_assignment), ..settled });
-        leader.set_goal(BTreeMap::from([(IpAddr::from([10, 0, 0, step]), busy)]));
-
-        let mut view = View {
-            now,
-            me,
-            voters: &voters,
-            timing: Timing::NORMAL,
-            apart_at: None,
-            timeout: None,
-            reaches: Members::default(),
-            peers: &Peers::default(),
-            lease: &lease,
-            grants: &mut grants,
-            sequence: &mut sequence,
-            plants: Plants::default(),
-        };
-        leader.poll(&mut view, &mut Vec::new());
-        last_assignment = sequence;
+        fixture.leader.record_report(ME, &report(1, &[]));
+        fixture.leader.record_report(idle, &report(1, &[]));
+        fixture.leader.record_report(busy, &report(acknowledges(fixture.sequence), &[]));
+        fixture.leader.set_goal(BTreeMap::from([(IpAddr::from([10, 0, 0, step]), busy)]));
+        fixture.poll(now);
     }
-    leader.excluded()
+
+    fixture.leader.excluded()
 }
 
 #[test]
