@@ -1,36 +1,41 @@
-//! When a heartbeat is repeated that no majority has granted. Quick retries make up for loss, but they multiply the work of
-//! all nodes, so they would sustain an overload. No rule delays a heartbeat beyond the regular interval.
+//! Decides when a node repeats a heartbeat that no majority has granted, and when it repeats a campaign for leadership.
 //!
-//! 1. A node without a lease doubles the retry interval after a quarter of a lease, and uses the regular interval after
-//!    half, unless it still keeps addresses. A new incarnation and the end of its start-up silence begin that again. It
-//!    also retries when a peer returns, gets a lease or campaigns.
-//! 2. Grants for an earlier heartbeat end the retries too. If they took longer than the tolerated round trip, there are
-//!    no retries until a majority has answered in time, except three in all just before the lease would end: the delay
-//!    may have been a single stall.
-//! 3. Loss rarely hits a majority of many peers. So the interval is multiplied by *s*² / *n*, where *s* of *n* live peers
-//!    are not needed for the quorum: by 2 with 9 nodes, and by 6 with 25. Changes then wait for the majority's grants or
-//!    for that retry. The last three retries of a lease are quick, so stalls are tolerated as in a small cluster.
-//! 4. Campaigns back off too, if answers are that late, or if such a large cluster has had no leader for a second. The
-//!    first live voter retries as usual, and each further one waits two validities of a vote longer.
-//!    With late answers, each campaign also waits four times as long for its votes.
+//! Quick retries make up for lost datagrams, but they multiply the work of all nodes, so they would sustain an overload.
+//! These rules affect only availability: a heartbeat that comes too late costs a node its lease, and never extends one. No
+//! rule delays a heartbeat beyond the regular interval.
+//!
+//! 1. **Without a lease**, a node doubles the retry interval after a quarter of a lease. After half a lease it uses the
+//!    regular interval, unless it still keeps addresses behind its fence. A new incarnation and the end of its start-up
+//!    silence begin that again. It also retries when a peer returns, gets a lease or campaigns.
+//! 2. **Slow grants.** Grants for an earlier heartbeat end the retries too. If they took longer than the tolerated round
+//!    trip, the node is *congested*. It then does not retry until a majority has granted in time, except for three *final
+//!    retries* in all, just before the lease would end: the delay may have been a single stall.
+//! 3. **Many nodes.** Loss rarely hits a majority of many peers. So the interval is multiplied by *s*² / *n*, where *s* of
+//!    *n* live peers are not needed for the quorum: by 2 with 9 nodes, and by 6 with 25. A heartbeat that reports a change
+//!    then waits for the majority's grants or for that retry. The last three retries of a lease are quick, so stalls are
+//!    tolerated as in a small cluster.
+//! 4. **Campaigns** back off too, if the node is congested, or if such a large cluster has had no leader for a second. The
+//!    first live voter retries as usual, and each further one waits two validities of a vote longer. A congested node also
+//!    waits four times as long for its votes.
 
 use standin_base::time::{Duration, Instant};
 
 use super::relative::Shift;
 use super::{Leases, Plant};
 
-/// The quick retries that one period of congestion allows.
+/// How many final retries one period of congestion allows.
 const FINAL_RETRIES: u8 = 3;
 
+/// What a node remembers in order to slow its retries down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Backoff {
-    /// Whether the last renewal took longer than the tolerated round trip.
+    /// Whether the last renewal of the lease took longer than the tolerated round trip.
     is_congested: bool,
     /// How many heartbeats have been sent just before the end of a lease since the congestion began.
     #[cfg_attr(feature = "serde", serde(default))]
     final_retries: u8,
-    /// No heartbeat leaves before then, unless a majority grants the last.
+    /// No heartbeat leaves before this time, unless a majority grants the last one.
     pub(super) not_before: Instant,
 }
 
@@ -40,103 +45,138 @@ impl Leases {
         self.timing.tolerated_round_trip()
     }
 
-    /// Schedules the repetition of the last heartbeat.
+    /// Schedules the repetition of the last heartbeat, in case no majority grants it.
     pub(super) fn schedule_retry(&mut self, now: Instant) {
-        let (sent_at, retry, interval) =
-            (self.heartbeats.sent_at(), self.timing.retry, self.retry_interval(now));
-        let final_from = self.lease_end().map(|end| Instant(end.0.saturating_sub(retry.0 * 5 / 2)));
-        if self.backoff.is_congested && sent_at == now && final_from.is_some_and(|from| now >= from) {
-            self.backoff.final_retries = FINAL_RETRIES.min(self.backoff.final_retries + 1);
-        }
+        let sent_at = self.heartbeats.sent_at();
+        let interval = self.retry_interval(now);
+        let quick = sent_at + self.timing.retry;
+        let scaled = sent_at + interval;
         let regular = sent_at + self.timing.heartbeat;
-        let due = match final_from {
-            Some(from) if !self.backoff.is_congested => from.clamp(sent_at + retry, sent_at + interval),
-            Some(from) if self.backoff.final_retries < FINAL_RETRIES => {
-                from.max(sent_at + retry).min(regular)
+
+        let due = match self.final_retries_begin() {
+            // A congested holder leaves out all retries but the final ones (rule 2).
+            Some(final_from) if self.backoff.is_congested => {
+                let has_sent_final_retry = sent_at == now && now >= final_from;
+                if has_sent_final_retry {
+                    self.backoff.final_retries = FINAL_RETRIES.min(self.backoff.final_retries + 1);
+                }
+
+                let has_final_retries_left = self.backoff.final_retries < FINAL_RETRIES;
+                if has_final_retries_left { final_from.max(quick).min(regular) } else { regular }
             }
-            Some(_) => regular,
+            // Any other holder uses the interval for its cluster's size, and the quick one at the end of its lease (rule 3).
+            Some(final_from) => final_from.clamp(quick, scaled),
             None if self.backoff.is_congested => regular,
-            None => self.retry_without_lease(now).max(sent_at + interval),
+            None => self.retry_without_lease(now).max(scaled),
         };
         self.heartbeats.send_at(due);
-        self.backoff.not_before = if interval > retry { due.min(sent_at + interval) } else { Instant::START };
+
+        // In a large cluster, heartbeats that report changes must not undo the longer interval.
+        let is_large_cluster = interval > self.timing.retry;
+        self.backoff.not_before = if is_large_cluster { due.min(scaled) } else { Instant::START };
     }
 
-    /// The retry interval for the size of the cluster.
+    /// The time from which three quick retries just fit before the end of the lease; `None` without a lease.
+    fn final_retries_begin(&self) -> Option<Instant> {
+        let lease_end = self.lease_end()?;
+        Some(Instant(lease_end.0.saturating_sub(self.timing.retry.0 * 5 / 2)))
+    }
+
+    /// The retry interval for the size of the cluster (rule 3).
     pub(super) fn retry_interval(&self, now: Instant) -> Duration {
-        let factor = |peers: usize| (peers + 1).saturating_sub(self.quorum()).pow(2) / peers.max(1);
-        let factor = match factor(self.voters().len().saturating_sub(1)) {
-            ..=1 => return self.timing.retry,
-            _ if self.lease.is_held() => factor(self.others().filter(|it| self.is_live(now, *it)).count()),
-            of_all => of_all,
-        };
-        self.timing.retry.times(factor as u64).min(self.timing.heartbeat).max(self.timing.retry)
+        let all_peers = self.voters().len().saturating_sub(1);
+        if retry_factor(all_peers, self.quorum()) <= 1 {
+            return self.timing.retry;
+        }
+
+        // Only live peers can make up for a lost grant, so a holder with few of them retries as in a small cluster.
+        let peers = if self.lease.is_held() { self.live_peer_count(now) } else { all_peers };
+        let interval = self.timing.retry.times(retry_factor(peers, self.quorum()));
+        interval.min(self.timing.heartbeat).max(self.timing.retry)
     }
 
+    /// When a node without a lease repeats its last heartbeat (rule 1).
     fn retry_without_lease(&self, now: Instant) -> Instant {
-        let (timing, silence_ends) = (&self.timing, self.quarantine.end(&self.timing));
-        let first = self.lease.first_sent_within(now, timing.lease).unwrap_or(now);
-        // Nodes that start together begin to grant together.
-        let (since, latest) = if now < silence_ends {
-            (first, silence_ends)
-        } else {
-            (first.max(silence_ends), Instant::NEVER)
-        };
-        let failing = now.since(since);
-        // Only the replies to its heartbeats may keep a node waiting for another cluster.
-        let interval = if failing.times(4) < timing.lease || self.defers_to_foreign_list(now) {
+        let timing = &self.timing;
+        let silence_end = self.quarantine.end(timing);
+        let is_silent = now < silence_end;
+
+        // Nodes that start together begin to grant together, so the back-off begins again when the start-up silence ends.
+        let first_attempt = self.lease.first_sent_within(now, timing.lease).unwrap_or(now);
+        let failing_since = if is_silent { first_attempt } else { first_attempt.max(silence_end) };
+        let failing_for = now.since(failing_since);
+
+        // A node that waits for another cluster may learn only from the replies to its heartbeats that it has to go on waiting.
+        let interval = if failing_for.times(4) < timing.lease || self.defers_to_foreign_list(now) {
             timing.retry
-        } else if failing.times(2) < timing.lease || self.holdings.kept_until().is_some() {
+        } else if failing_for.times(2) < timing.lease || self.holdings.kept_until().is_some() {
             timing.retry.times(2).min(timing.heartbeat)
         } else {
             timing.heartbeat
         };
-        latest.min(self.heartbeats.sent_at() + interval)
+
+        let due = self.heartbeats.sent_at() + interval;
+        if is_silent { due.min(silence_end) } else { due }
     }
 
-    /// A heartbeat may succeed now, so a node without a lease does not wait longer than for its first retry.
+    /// Brings the next heartbeat of a node without a lease forward, because there is reason to think that it will be granted.
     pub(super) fn retry_soon(&mut self, now: Instant) {
-        if !self.lease.is_held() && !self.backoff.is_congested {
-            let soon = now.max(self.heartbeats.sent_at() + self.timing.retry);
-            self.heartbeats.send_at(self.heartbeats.due().min(soon));
+        if self.lease.is_held() || self.backoff.is_congested {
+            return;
+        }
+
+        let soon = now.max(self.heartbeats.sent_at() + self.timing.retry);
+        self.heartbeats.send_at(self.heartbeats.due().min(soon));
+    }
+
+    /// Records that a majority has just granted the heartbeat that was sent at `sent_at` (rule 2).
+    pub(super) fn majority_answered(&mut self, now: Instant, sent_at: Instant) {
+        // Grants that are this late give no lease, and do not count as a measurement either.
+        let round_trip = now.since(sent_at);
+        if round_trip >= self.timing.lease {
+            return;
+        }
+
+        self.backoff.is_congested = round_trip > self.timing.tolerated_round_trip();
+        if !self.backoff.is_congested {
+            self.backoff.final_retries = 0;
+        }
+
+        // The grants were slow rather than lost, so further retries would only add load.
+        let is_retrying = sent_at < self.heartbeats.sent_at() && now < self.heartbeats.due();
+        if is_retrying && round_trip > self.timing.retry {
+            self.schedule_retry(now);
+            let regular = sent_at + self.timing.heartbeat;
+            self.heartbeats.send_at(self.heartbeats.due().max(regular));
         }
     }
 
-    /// For how many validities of a vote a campaign stays open. Over a slow link, votes take longer than one.
+    /// For how many validities of a vote a campaign stays open. Over a slow link, votes take longer than one (rule 4).
     pub(super) fn campaign_length(&self) -> u64 {
         // The planted bug needs a campaign that times out.
         if self.backoff.is_congested && !self.plants.has(Plant::CandidateCountsAsLeader) { 4 } else { 1 }
     }
 
-    /// For how many validities of a vote this node postpones its next campaign.
-    pub(super) fn campaigns_to_skip(&self, now: Instant, long_leaderless: bool) -> u64 {
-        if self.backoff.is_congested || long_leaderless && self.retry_interval(now) > self.timing.retry {
-            2 * self.others().filter(|other| *other < self.me && self.is_live(now, *other)).count() as u64
-        } else {
-            0
+    /// For how many validities of a vote this node postpones its next campaign (rule 4).
+    pub(super) fn campaigns_to_skip(&self, now: Instant, is_long_leaderless: bool) -> u64 {
+        let is_stuck_large_cluster = is_long_leaderless && self.retry_interval(now) > self.timing.retry;
+        if !self.backoff.is_congested && !is_stuck_large_cluster {
+            return 0;
         }
-    }
 
-    /// A majority has just granted the heartbeat that was sent at `sent`.
-    pub(super) fn majority_answered(&mut self, now: Instant, sent: Instant) {
-        let round_trip = now.since(sent);
-        if round_trip >= self.timing.lease {
-            return;
-        }
-        self.backoff.is_congested = round_trip > self.timing.tolerated_round_trip();
-        if !self.backoff.is_congested {
-            self.backoff.final_retries = 0;
-        }
-        let is_retrying = sent < self.heartbeats.sent_at() && now < self.heartbeats.due();
-        if is_retrying && round_trip > self.timing.retry {
-            self.schedule_retry(now);
-            self.heartbeats.send_at(self.heartbeats.due().max(sent + self.timing.heartbeat));
-        }
+        let earlier_voters = self.others().filter(|other| *other < self.me && self.is_live(now, *other));
+        2 * earlier_voters.count() as u64
     }
 }
 
+/// The factor *s*² / *n* of rule 3, for a node with this many `peers`. The node itself counts towards the `quorum`.
+fn retry_factor(peers: usize, quorum: usize) -> u64 {
+    let spare = (peers + 1).saturating_sub(quorum);
+    (spare.pow(2) / peers.max(1)) as u64
+}
+
 impl Backoff {
-    /// For the model checker: see [`relative`](super::relative).
+    /// Shifts the times for the model checker: see [`relative`](super::relative).
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.deadline(&mut self.not_before);
     }
@@ -144,6 +184,8 @@ impl Backoff {
 
 #[cfg(test)]
 mod tests {
+    //! All times in these tests are in milliseconds.
+
     use alloc::vec::Vec;
 
     use super::*;
@@ -151,50 +193,90 @@ mod tests {
     use crate::timing::Timing;
     use crate::{Config, Input, Member, Plants};
 
-    /// When a node sends heartbeats in its third second, if all peers grant those that it sends before `until` after
-    /// `round_trip`. All times are in milliseconds.
-    fn heartbeats(nodes: u32, round_trip: u64, until: u64) -> Vec<u64> {
-        let (voters, timing) = ((0..nodes).map(Member).collect(), Timing::NORMAL);
-        let config =
-            Config { me: Member(0), voters, timing, life: 1, pairs: false, plants: Plants::default() };
-        let (mut leases, mut out, mut sent) = (Leases::new(config, Instant::START), Vec::new(), Vec::new());
+    /// A cluster as node 0 experiences it.
+    #[derive(Clone, Copy, Debug)]
+    struct Cluster {
+        nodes: u32,
+        /// The time from a heartbeat to the grants of all peers.
+        round_trip: u64,
+        /// The peers grant only the heartbeats that are sent before this time.
+        grants_until: u64,
+    }
+
+    /// When node 0 sends heartbeats in its third second.
+    fn heartbeats(cluster: Cluster) -> Vec<u64> {
+        let config = Config {
+            me: Member(0),
+            voters: (0..cluster.nodes).map(Member).collect(),
+            timing: Timing::NORMAL,
+            life: 1,
+            pairs: false,
+            plants: Plants::default(),
+        };
+        let mut leases = Leases::new(config, Instant::START);
+
+        // The time of each heartbeat, beginning with number 1.
+        let mut sent = Vec::new();
         for millis in 0..3_000 {
             let now = Instant(millis * 1_000);
-            leases.handle(now, Input::Wake, &mut out);
-            for (number, _) in (1..).zip(&sent).filter(|(_, at)| **at < until && **at + round_trip == millis)
-            {
-                for peer in (1..nodes).map(Member) {
-                    leases.grants.request(now, peer, (1, number), timing.requested(), true);
-                    let grant = Message::Answer { number, life: 1, term: leases.term(), knows: 0 };
-                    leases.handle(now, Input::Heard(peer, grant), &mut out);
+            leases.handle(now, Input::Wake, &mut Vec::new());
+
+            for (number, &sent_at) in (1..).zip(&sent) {
+                if sent_at < cluster.grants_until && sent_at + cluster.round_trip == millis {
+                    receive_grants(&mut leases, now, cluster.nodes, number);
                 }
             }
             sent.resize(leases.heartbeats.number() as usize, millis);
         }
-        sent.retain(|at| *at >= 2_000);
+
+        sent.retain(|sent_at| *sent_at >= 2_000);
         sent
+    }
+
+    /// Each peer grants the heartbeat with this number, and stays live by getting a grant itself.
+    fn receive_grants(leases: &mut Leases, now: Instant, nodes: u32, number: u64) {
+        for peer in (1..nodes).map(Member) {
+            leases.grants.request(now, peer, (1, number), Timing::NORMAL.requested(), true);
+            let grant = Message::Answer { number, life: 1, term: leases.term(), knows: 0 };
+            leases.handle(now, Input::Heard(peer, grant), &mut Vec::new());
+        }
+    }
+
+    /// The heartbeats that follow the last granted one within its lease, each as the time since that one.
+    fn retries_during_last_lease(nodes: u32, round_trip: u64) -> Vec<u64> {
+        let sent = heartbeats(Cluster { nodes, round_trip, grants_until: 2_100 });
+        let last_granted = sent[0];
+        sent[1..].iter().map(|sent_at| sent_at - last_granted).filter(|delay| *delay < 380).collect()
     }
 
     #[test]
     fn retries_end_without_answers_and_with_slow_ones() {
-        for (nodes, round_trip, until) in [(3, 1, 0), (25, 1, 0), (3, 150, 3_000), (25, 60, 3_000)] {
-            assert_eq!(heartbeats(nodes, round_trip, until).len(), 10, "{nodes} nodes, {round_trip} ms");
+        for cluster in [
+            Cluster { nodes: 3, round_trip: 1, grants_until: 0 },
+            Cluster { nodes: 25, round_trip: 1, grants_until: 0 },
+            Cluster { nodes: 3, round_trip: 150, grants_until: 3_000 },
+            Cluster { nodes: 25, round_trip: 60, grants_until: 3_000 },
+        ] {
+            // Only the regular heartbeats remain.
+            assert_eq!(heartbeats(cluster).len(), 10, "{cluster:?}");
         }
     }
 
     #[test]
     fn a_congested_holder_retries_just_before_its_lease_ends() {
-        let sent = heartbeats(3, 150, 2_100);
-        assert_eq!(sent.iter().filter(|at| (340..380).contains(&(**at - sent[0]))).count(), 3, "{sent:?}");
+        let retries = retries_during_last_lease(3, 150);
+
+        let final_retries = retries.iter().filter(|delay| **delay >= 340).count();
+        assert_eq!(final_retries, 3, "{retries:?}");
     }
 
     #[test]
     fn a_holder_retries_until_its_lease_ends() {
         for (nodes, attempts) in [(3, 19), (25, 6)] {
-            let sent = heartbeats(nodes, 1, 2_100);
-            let during: Vec<_> =
-                sent[1..].iter().map(|at| at - sent[0]).filter(|after| *after < 380).collect();
-            assert!(during.len() == attempts && during[attempts - 1] > 365, "{during:?}");
+            let retries = retries_during_last_lease(nodes, 1);
+
+            assert_eq!(retries.len(), attempts, "{retries:?}");
+            assert!(retries[attempts - 1] > 365, "{retries:?}");
         }
     }
 }

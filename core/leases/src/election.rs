@@ -1,4 +1,18 @@
-//! Leader election: a pre-vote, then a vote, among the voters whose grant to the last leader has expired.
+//! Leader election.
+//!
+//! A *term* is one leader's period in office. It names its leader, so two leaders never share one. A node adopts any later
+//! term that it learns of, steps down if it leads, and accepts nothing from earlier terms. A node *reaches* another while
+//! its grant to that node has not expired, and it is *leaderless* once it has lost the last leader.
+//!
+//! 1. Leaderless lease holders take *turns* to campaign, beginning after the last leader, so that they rarely collide.
+//! 2. A candidate first asks for *pre-votes*, which bind nobody. With a quorum of those it asks for *votes*, and with a quorum
+//!    of votes it leads the new term.
+//! 3. A node votes only if it is leaderless too, and its last vote has expired. Votes are not stored: a node that restarts
+//!    does not vote during its start-up silence. At first, a node also refuses candidates that reach fewer nodes than it does.
+//!
+//! Winning an election frees no address. A voter adopts the new term before it sends its report with the vote, so it accepts
+//! no assignment of an earlier leader that the report does not show. The new [`Leader`] moves nothing until it has such a
+//! report from every voter, or has established that the voter's lease has expired.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -21,11 +35,12 @@ const PREFER_CONNECTED: Duration = Duration::from_secs(1);
 /// For this long the last leader also refuses candidates that are connected as well as it is.
 const LAST_LEADER_WAITS: Duration = Duration::from_millis(250);
 
+/// A node's role, and what it knows of the leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Election {
     role: Role,
-    /// The latest term known.
+    /// The latest term that this node knows.
     term: Term,
     /// Whether that term has no leader, as far as this node knows.
     vacant: bool,
@@ -33,6 +48,7 @@ pub(super) struct Election {
     successor: Option<Member>,
     /// The last term whose leader resigned.
     resigned: Term,
+    /// When this node noticed that it has no leader; `None` while it has one.
     leaderless_since: Option<Instant>,
     /// Until then this node's last vote is binding: it neither votes nor campaigns.
     vote_expiry: Instant,
@@ -44,16 +60,17 @@ pub(super) struct Election {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Role {
     Follower,
-    /// Has asked for votes. A campaign that has timed out or was overtaken by a later term stays until the next one
-    /// replaces it, but can no longer be won.
+    /// The node has asked for votes. A campaign that has timed out or was overtaken by a later term stays until the next
+    /// one replaces it, but can no longer be won.
     Candidate(Campaign),
     Leader(Box<Leader>),
 }
 
-/// One round of asking for votes.
+/// One request to all voters for their votes or pre-votes, with the replies so far.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Campaign {
+    /// The term that the candidate would lead.
     term: Term,
     round: Round,
     /// Votes count until then.
@@ -62,21 +79,31 @@ struct Campaign {
     votes: SortedMap<Member, Report>,
 }
 
+impl Campaign {
+    /// Whether votes still count.
+    fn is_open(&self, now: Instant) -> bool {
+        now < self.closes_at
+    }
+}
+
+/// The two rounds that a candidate has to win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Round {
     /// Changes no voter's state, so a node with bad links cannot disturb a working cluster.
     PreVote,
+    /// Each voter adopts the candidate's term, and gives no other vote until this one has expired.
     Vote,
 }
 
 impl Round {
-    /// From the flag `real` of a message.
-    pub(super) const fn from_flag(real: bool) -> Self {
-        if real { Self::Vote } else { Self::PreVote }
+    /// The round that the flag in a vote or in a request for one stands for.
+    pub(super) const fn from_flag(is_binding: bool) -> Self {
+        if is_binding { Self::Vote } else { Self::PreVote }
     }
 }
 
+/// Terms and their leaders.
 impl Leases {
     /// Whether this node is the leader.
     #[must_use]
@@ -87,8 +114,8 @@ impl Leases {
     /// The leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<Member> {
-        let known = self.leads() || !self.election.vacant && self.term().number > 0;
-        known.then_some(self.term().leader)
+        let is_known = self.leads() || (!self.election.vacant && self.term().number > 0);
+        is_known.then_some(self.term().leader)
     }
 
     /// The latest term that this node knows.
@@ -114,116 +141,207 @@ impl Leases {
         }
     }
 
-    /// Steps down in favour of another node.
+    /// Steps down in favour of another node. The successor gets the first turn, but still has to win the election.
     pub(super) fn transfer_leadership(&mut self, successor: Member, out: &mut Vec<Effect>) {
         self.election.step_down();
-        (self.election.vacant, self.election.successor) = (true, Some(successor));
+        self.election.vacate();
+        self.election.successor = Some(successor);
         out.push(Effect::SendAll(Message::Resigned { term: self.term(), successor: Some(successor) }));
     }
 
     /// Adopts a term if it is later than the current one. A leader steps down.
     pub(super) fn observe_term(&mut self, term: Term) {
-        if term > self.term() {
-            self.election.step_down();
-            (self.election.term, self.election.vacant, self.election.successor) = (term, false, None);
-            self.holdings.reset_assignment_number();
-            self.peers.clear_exclusions();
+        if term <= self.term() {
+            return;
+        }
+
+        self.election.step_down();
+        self.election.term = term;
+        self.election.vacant = false;
+        self.election.successor = None;
+
+        // Each leader numbers its own assignments, and decides on its own exclusions.
+        self.holdings.reset_assignment_number();
+        self.peers.clear_exclusions();
+    }
+
+    /// When the leader's next round is due, or when a follower will have lost its leader unless it hears from it.
+    pub(super) fn leader_deadline(&self) -> Option<Instant> {
+        if let Some(leader) = self.election.as_leader() {
+            return Some(leader.due());
+        }
+        if self.election.leaderless_since.is_some() || self.external.is_active() {
+            return None;
+        }
+
+        if self.partner().is_some() {
+            Some(self.apart_at())
+        } else if self.mode() == Mode::Majority {
+            self.grants.expiry(self.term().leader)
+        } else {
+            None
         }
     }
 
+    /// Whether the last leader has resigned, restarted or lost its lease, or this node has lost contact with it.
+    fn is_leaderless(&self, now: Instant) -> bool {
+        if self.leads() {
+            return false;
+        }
+
+        // A term that names this node, although it does not lead, has no leader either.
+        let last_leader = self.term().leader;
+        if self.election.vacant || last_leader == self.me {
+            return true;
+        }
+
+        let has_new_incarnation = self.grants.incarnation(last_leader) > self.term().life;
+        let has_no_lease = self.report_of(last_leader).is_some_and(|report| !report.leased);
+        has_new_incarnation || has_no_lease || !self.is_in_contact_with_leader(now)
+    }
+
+    /// Whether the leader of the latest term still shows signs of life.
+    fn is_in_contact_with_leader(&self, now: Instant) -> bool {
+        let leader = self.term().leader;
+        if self.grants.is_active(now, leader) {
+            return true;
+        }
+        if !self.mode().is_quorum_alone() {
+            return false;
+        }
+
+        // Under the two-node rule a node elects itself, so a missing grant is not enough: the leader must be silent.
+        match self.partner() {
+            Some(partner) => partner == leader && now < self.apart_at(),
+            None => self.silence(now, leader).is_some_and(|silence| silence < self.peer_timeout()),
+        }
+    }
+
+    /// Whether this node may vote or campaign at all.
+    fn takes_part_in_elections(&self, now: Instant) -> bool {
+        // Under external placement no leader assigns addresses. A node in its start-up silence has forgotten its last vote.
+        // And while the voters change, a removed voter may still have a lease that a new leader would not know of.
+        !self.external.is_active() && !self.is_quarantined(now) && !self.voters_are_changing(now)
+    }
+}
+
+/// The candidate's side.
+impl Leases {
     /// Starts a pre-vote if there is no leader and it is this node's turn.
     pub(super) fn poll_election(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if self.external.is_active() || !self.is_leaderless(now) {
             self.election.leaderless_since = None;
             return;
         }
-        let since = *self.election.leaderless_since.get_or_insert(now);
-        let campaigning = now < self.election.retry_at
-            && matches!(&self.election.role, Role::Candidate(campaign) if campaign.is_open(now));
-        if campaigning
-            || self.is_quarantined(now)
-            || self.voters_are_changing(now)
-            || !self.lease.is_held()
-            || now < self.campaigns_at(since)
-        {
-            return;
+        let leaderless_since = *self.election.leaderless_since.get_or_insert(now);
+
+        let may_campaign =
+            !self.election.awaits_votes(now) && self.takes_part_in_elections(now) && self.lease.is_held();
+        if may_campaign && now >= self.campaigns_at(leaderless_since) {
+            self.campaign(now, Round::PreVote, out);
         }
-        self.campaign(now, Round::PreVote, out);
     }
 
-    /// The turns to campaign begin no earlier than `until`.
+    /// Lets the turns to campaign begin no earlier than `until`.
     pub(super) fn postpone_campaign(&mut self, until: Instant) {
         self.election.retry_at = self.campaigns_at(until);
     }
 
-    /// A leader is at work, so the back-off of its election must not delay the next one.
+    /// Ends the back-off of the last election once its leader is at work, so that it does not delay the next one.
     pub(super) fn end_campaign_backoff(&mut self, now: Instant) {
-        let usual = now + self.timing.lengthened(VOTE_VALIDITY).times(2);
-        self.election.retry_at = self.election.retry_at.min(usual);
+        let usual_retry = now + self.timing.lengthened(VOTE_VALIDITY).times(2);
+        self.election.retry_at = self.election.retry_at.min(usual_retry);
     }
 
-    /// This node's turn to campaign, if it is still ahead.
+    /// When this node has to wake up for its turn to campaign.
     pub(super) fn campaign_deadline(&self) -> Option<Instant> {
-        let at = self.campaigns_at(self.election.leaderless_since.filter(|_| self.lease.is_held())?);
-        (at > self.heartbeats.sent_at()).then_some(at)
+        let leaderless_since = self.election.leaderless_since?;
+        if !self.lease.is_held() {
+            return None;
+        }
+
+        // The node polls the election with each heartbeat. If its turn had come by the last one, something else keeps it
+        // from campaigning, and a deadline in the past would make the timer spin.
+        let turn = self.campaigns_at(leaderless_since);
+        (turn > self.heartbeats.sent_at()).then_some(turn)
     }
 
-    /// For the leader its next round; for a follower the expiry of its grant to the leader.
-    pub(super) fn leader_deadline(&self) -> Option<Instant> {
-        if let Some(leader) = self.election.as_leader() {
-            return Some(leader.due());
+    /// The earliest time at which this node may campaign, if the turns begin at `start`.
+    fn campaigns_at(&self, start: Instant) -> Instant {
+        let turn = start + self.timing.scaled(TURN).times(self.turns_to_wait(start) as u64);
+        turn.max(self.election.retry_at).max(self.election.vote_expiry)
+    }
+
+    /// How many nodes may campaign before this one: a named successor, then the voters in order after the last leader.
+    fn turns_to_wait(&self, start: Instant) -> usize {
+        let term = self.term();
+        let count = self.voters().len().max(1);
+        let first = if term.number == 0 { 0 } else { self.voter_index(term.leader) + 1 };
+        let mut ahead = (self.voter_index(self.me) + count - first % count) % count;
+
+        // After a death notice only the election delays the failover, so voters that are not live lose their turn.
+        if self.grants.is_dead(term.leader) {
+            let earlier_voters = self.voters().iter().cycle().skip(first).take(ahead);
+            ahead = earlier_voters.filter(|voter| self.grants.is_active(start, **voter)).count();
         }
-        let expiry = match self.partner() {
-            Some(_) => Some(self.apart_at()),
-            None => self.grants.expiry(self.term().leader).filter(|_| self.mode() == Mode::Majority),
+
+        match self.election.successor {
+            Some(successor) if successor == self.me => 0,
+            Some(_) => ahead + 1,
+            None => ahead,
+        }
+    }
+
+    /// A node's index among the voters; 0 if it has no vote.
+    fn voter_index(&self, member: Member) -> usize {
+        self.voters().iter().position(|voter| *voter == member).unwrap_or_default()
+    }
+
+    /// Asks all voters for their votes or pre-votes for the next term.
+    fn campaign(&mut self, now: Instant, round: Round, out: &mut Vec<Effect>) {
+        assert!(!self.leads(), "a leader does not campaign");
+
+        let number = self.term().number.saturating_add(1);
+        let term = Term { number, leader: self.me, life: self.incarnation };
+        let length = self.timing.lengthened(VOTE_VALIDITY).times(self.campaign_length());
+        self.election.retry_at = now + self.campaign_retry_delay(now, round, length);
+        self.election.role =
+            Role::Candidate(Campaign { term, round, closes_at: now + length, votes: SortedMap::new() });
+
+        let is_binding = round == Round::Vote;
+        out.push(Effect::SendAll(Message::Candidate { term, real: is_binding, reaches: self.reach(now) }));
+
+        // Where a single node is a quorum, its own vote is enough.
+        self.count_votes(now, out);
+    }
+
+    /// How long after the start of a campaign of this `length` the node tries again.
+    fn campaign_retry_delay(&self, now: Instant, round: Round, length: Duration) -> Duration {
+        // Other nodes notice the leader's loss a few milliseconds later, and a pre-vote binds nobody, so a quick retry pays.
+        let has_just_lost_leader =
+            self.election.leaderless_since.is_some_and(|since| now.since(since) < VOTE_VALIDITY);
+        if round == Round::PreVote && has_just_lost_leader {
+            return self.timing.shortened(PRE_VOTE_RETRY);
+        }
+
+        // A repeated pre-vote has the same term, so late replies to this one count for it, and it need not wait for them.
+        let validity = self.timing.lengthened(VOTE_VALIDITY);
+        let wait = match round {
+            Round::PreVote => validity,
+            Round::Vote => length,
         };
-        expiry.filter(|_| self.election.leaderless_since.is_none() && !self.external.is_active())
+
+        // Two candidates that collided retry at different times.
+        let voters = self.voters().len().max(1) as u64;
+        let stagger = Duration(validity.0 * self.voter_index(self.me) as u64 / voters);
+
+        let is_long_leaderless = self.election.has_been_leaderless_for(now, PREFER_CONNECTED);
+        let backoff = validity.times(self.campaigns_to_skip(now, is_long_leaderless));
+
+        wait + stagger + backoff
     }
 
-    /// A candidate that reaches `reaches` other nodes asks for a vote or a pre-vote.
-    #[inline(never)]
-    pub(super) fn on_vote_request(
-        &mut self,
-        now: Instant,
-        from: Member,
-        (term, round): (Term, Round),
-        reaches: u32,
-        out: &mut Vec<Effect>,
-    ) {
-        if term <= self.term() {
-            // Send the current term, so that the candidate tries a later one.
-            return self.reply(from, 0, 0, out);
-        }
-        let is_supposed_leader = from == self.term().leader && !self.is_leaderless(now);
-        if is_supposed_leader && !self.plants.has(Plant::CandidateCountsAsLeader) {
-            // A leader does not campaign: it has lost the election of that term, or its resignation was lost. It still
-            // gets the first try.
-            self.election.vacate();
-            self.postpone_campaign(now + self.timing.lengthened(VOTE_VALIDITY));
-        }
-        // A poorly connected leader would soon have to hand over, unless the last leader chose it.
-        let chosen = self.election.successor == Some(from);
-        let waited = self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
-        if self.lease.is_held() && !waited && !chosen && self.reach_required(now) > reaches {
-            return;
-        }
-        if self.external.is_active()
-            || self.is_quarantined(now)
-            || self.voters_are_changing(now)
-            || now < self.election.vote_expiry
-            || !is_supposed_leader && !self.is_leaderless(now)
-        {
-            return;
-        }
-        if round == Round::Vote {
-            self.observe_term(term);
-            self.election.vacate();
-            self.election.vote_expiry = now + with_drift(self.timing.lengthened(VOTE_VALIDITY));
-        }
-        let report = self.report(now);
-        out.push(Effect::Send(from, Message::Vote { term, real: round == Round::Vote, report }));
-    }
-
+    /// Handles a vote or a pre-vote, which carries the voter's report.
     #[inline(never)]
     pub(super) fn on_vote(
         &mut self,
@@ -238,14 +356,15 @@ impl Leases {
         if report.life < self.grants.incarnation(from) {
             return;
         }
+
         match &mut self.election.role {
-            // A vote beyond the quorum still delivers the voter's report.
+            // A vote beyond the quorum still delivers the voter's report, which the leader is waiting for.
             Role::Leader(leader) if round == Round::Vote && leader.leads_term(term) => {
                 leader.record_report(from, &report);
                 self.lead(now, out);
             }
             Role::Candidate(campaign)
-                if (campaign.term, campaign.round) == (term, round) && campaign.is_open(now) =>
+                if campaign.term == term && campaign.round == round && campaign.is_open(now) =>
             {
                 campaign.votes.insert(from, report);
                 self.count_votes(now, out);
@@ -254,117 +373,139 @@ impl Leases {
         }
     }
 
-    /// Whether the last leader has resigned, restarted, lost its lease or outlived this node's grant.
-    fn is_leaderless(&self, now: Instant) -> bool {
-        if self.leads() {
+    /// If the campaign has a quorum, goes on from the pre-vote to the vote, or from the vote to leading.
+    fn count_votes(&mut self, now: Instant, out: &mut Vec<Effect>) {
+        let Role::Candidate(campaign) = &mut self.election.role else { return };
+
+        // A campaign is lost once the node knows a term that is at least as late. Its own term is the exception: one
+        // voter's heartbeat may bring that back before another's vote arrives.
+        let is_own_term_echoed = campaign.term == self.election.term
+            && campaign.round == Round::Vote
+            && !self.plants.has(Plant::CandidateCountsAsLeader);
+        let is_overtaken = campaign.term <= self.election.term && !is_own_term_echoed;
+
+        // The candidate votes for itself.
+        let has_quorum = campaign.votes.len() + 1 >= self.voters.quorum();
+        if is_overtaken || !has_quorum {
+            return;
+        }
+
+        match campaign.round {
+            Round::PreVote => self.campaign(now, Round::Vote, out),
+            Round::Vote => {
+                let term = campaign.term;
+                let votes = core::mem::take(&mut campaign.votes);
+                self.become_leader(now, term, votes, out);
+            }
+        }
+    }
+
+    /// Begins to lead `term`, knowing only the reports that came with the votes.
+    fn become_leader(
+        &mut self,
+        now: Instant,
+        term: Term,
+        votes: SortedMap<Member, Report>,
+        out: &mut Vec<Effect>,
+    ) {
+        assert_eq!(term.leader, self.me, "a node wins only its own term");
+        assert_eq!(term.life, self.incarnation, "a node wins only a term of its current incarnation");
+        self.observe_term(term);
+
+        let mut leader = Leader::new(term, self.lapses.can_be_undone());
+        for (voter, report) in votes {
+            leader.record_report(voter, &report);
+            // The report in a vote is newer than that of the voter's last heartbeat.
+            self.peers.set_report(voter, report);
+        }
+        self.election.role = Role::Leader(Box::new(leader));
+
+        // The caller computes the first placement when this counter changes.
+        self.offers_changed += 1;
+        self.lead(now, out);
+    }
+}
+
+/// The voter's side.
+impl Leases {
+    /// Handles a candidate's request for a vote or a pre-vote. The candidate reaches `candidate_reach` other nodes.
+    #[inline(never)]
+    pub(super) fn on_vote_request(
+        &mut self,
+        now: Instant,
+        from: Member,
+        (term, round): (Term, Round),
+        candidate_reach: u32,
+        out: &mut Vec<Effect>,
+    ) {
+        if term <= self.term() {
+            // A denial grants nothing, but carries the current term, so that the candidate tries a later one.
+            self.reply(from, 0, 0, out);
+            return;
+        }
+
+        let is_supposed_leader = from == self.term().leader && !self.is_leaderless(now);
+        if is_supposed_leader && !self.plants.has(Plant::CandidateCountsAsLeader) {
+            // A leader does not campaign: it has lost the election of that term, or its resignation was lost. It still
+            // gets the first try.
+            self.election.vacate();
+            self.postpone_campaign(now + self.timing.lengthened(VOTE_VALIDITY));
+        }
+
+        // A node stays with a working leader, so that a candidate with a bad link to that leader cannot depose it.
+        let has_other_leader = !is_supposed_leader && !self.is_leaderless(now);
+        let is_bound_by_last_vote = now < self.election.vote_expiry;
+        if has_other_leader
+            || is_bound_by_last_vote
+            || !self.takes_part_in_elections(now)
+            || self.waits_for_better_candidate(now, from, candidate_reach)
+        {
+            return;
+        }
+
+        // The node adopts the term before it reports, so no earlier leader can assign it an address that the report lacks.
+        let is_binding = round == Round::Vote;
+        if is_binding {
+            self.observe_term(term);
+            self.election.vacate();
+            self.election.vote_expiry = now + with_drift(self.timing.lengthened(VOTE_VALIDITY));
+        }
+
+        let report = self.report(now);
+        out.push(Effect::Send(from, Message::Vote { term, real: is_binding, report }));
+    }
+
+    /// Whether this node refuses a candidate for being poorly connected. Such a leader would soon have to hand over.
+    fn waits_for_better_candidate(&self, now: Instant, candidate: Member, candidate_reach: u32) -> bool {
+        // Without a lease this node is no alternative, and after a while any leader is better than none.
+        let is_named_successor = self.election.successor == Some(candidate);
+        let is_long_leaderless = self.election.has_been_leaderless_for(now, PREFER_CONNECTED);
+        if is_named_successor || is_long_leaderless || !self.lease.is_held() {
             return false;
         }
-        let last = self.term().leader;
-        // Under the two-node rule a node elects itself, so a missing grant is not enough.
-        let is_sending = || match self.partner() {
-            Some(partner) => partner == last && now < self.apart_at(),
-            None => self.silence(now, last).is_some_and(|silence| silence < self.peer_timeout()),
-        };
-        let is_alive = self.grants.is_active(now, last) || self.mode().is_quorum_alone() && is_sending();
-        let lost_lease = self.grants.incarnation(last) > self.term().life
-            || self.report_of(last).is_some_and(|report| !report.leased);
-        self.election.vacant || last == self.me || !is_alive || lost_lease
+
+        candidate_reach < self.reach_required(now)
     }
 
     /// How many other nodes this node reaches, not counting the last leader.
     fn reach(&self, now: Instant) -> u32 {
-        let counts = |other: &Member| *other != self.term().leader && self.grants.is_active(now, *other);
-        self.others().filter(counts).count() as u32
+        let last_leader = self.term().leader;
+        let reached =
+            self.others().filter(|other| *other != last_leader && self.grants.is_active(now, *other));
+        reached.count() as u32
     }
 
-    /// How many nodes a candidate must reach to get this node's vote. No candidate counts the last leader, so that one
-    /// refuses them all at first, which gives nodes time to return after a stall. But a bare majority needs its vote.
+    /// How many nodes a candidate must reach to get this node's vote.
     fn reach_required(&self, now: Instant) -> u32 {
-        let has_led = self.term().number > 0 && self.term().leader == self.me;
-        let wait = self.timing.lengthened(LAST_LEADER_WAITS);
-        let has_waited = self.election.leaderless_since.is_some_and(|since| now.since(since) >= wait);
-        let reach = self.reach(now);
-        let is_needed = reach as usize + 1 == self.voters.quorum();
-        reach.saturating_sub(u32::from(has_led && has_waited && is_needed))
-    }
+        let own_reach = self.reach(now);
 
-    /// A node's index among the voters; 0 if it has no vote.
-    fn rank(&self, member: Member) -> usize {
-        self.voters().iter().position(|voter| *voter == member).unwrap_or_default()
-    }
-
-    /// This node's turn. A named successor goes first, then the voters in order, starting after the last leader.
-    fn campaigns_at(&self, leaderless_since: Instant) -> Instant {
-        let Election { term, successor, retry_at, vote_expiry, .. } = self.election;
-        let voters = self.voters().len().max(1);
-        let first = if term.number == 0 { 0 } else { self.rank(term.leader) + 1 };
-        let turn = (self.rank(self.me) + voters - first % voters) % voters;
-        // After a death notice the next live voter goes first: nothing else is being waited for.
-        let turn = if self.grants.is_dead(term.leader) {
-            let earlier = self.voters().iter().cycle().skip(first).take(turn);
-            earlier.filter(|voter| self.grants.is_active(leaderless_since, **voter)).count()
-        } else {
-            turn
-        };
-        let turn = match successor {
-            Some(successor) if successor == self.me => 0,
-            Some(_) => turn + 1,
-            None => turn,
-        };
-        (leaderless_since + self.timing.scaled(TURN).times(turn as u64)).max(retry_at).max(vote_expiry)
-    }
-
-    fn campaign(&mut self, now: Instant, round: Round, out: &mut Vec<Effect>) {
-        assert!(!self.leads(), "a leader does not campaign");
-        let term =
-            Term { number: self.term().number.saturating_add(1), leader: self.me, life: self.incarnation };
-        // Two candidates that collided retry at different times.
-        let validity = self.timing.lengthened(VOTE_VALIDITY);
-        let stagger = Duration(validity.0 * self.rank(self.me) as u64 / self.voters().len().max(1) as u64);
-        // Other nodes notice the leader's loss a few milliseconds later, and a pre-vote binds nobody.
-        let just_lost = self.election.leaderless_since.is_some_and(|since| now.since(since) < VOTE_VALIDITY);
-        let length = validity.times(self.campaign_length());
-        let retry = if round == Round::PreVote && just_lost {
-            self.timing.shortened(PRE_VOTE_RETRY)
-        } else {
-            let lasts =
-                self.election.leaderless_since.is_some_and(|since| now.since(since) >= PREFER_CONNECTED);
-            // A repeated pre-vote has the same term, so late answers to the last one count for it.
-            let wait = if round == Round::Vote { length } else { validity };
-            wait + stagger + validity.times(self.campaigns_to_skip(now, lasts))
-        };
-        self.election.retry_at = now + retry;
-        self.election.role =
-            Role::Candidate(Campaign { term, round, closes_at: now + length, votes: SortedMap::new() });
-        let real = round == Round::Vote;
-        out.push(Effect::SendAll(Message::Candidate { term, real, reaches: self.reach(now) }));
-        self.count_votes(now, out);
-    }
-
-    fn count_votes(&mut self, now: Instant, out: &mut Vec<Effect>) {
-        let Role::Candidate(campaign) = &mut self.election.role else { return };
-        // One voter's heartbeat may bring the candidate its own term before another's vote arrives.
-        let is_echo = (campaign.term, campaign.round) == (self.election.term, Round::Vote)
-            && !self.plants.has(Plant::CandidateCountsAsLeader);
-        let is_overtaken = campaign.term <= self.election.term && !is_echo;
-        if campaign.votes.len() + 1 < self.voters.quorum() || is_overtaken {
-            return;
-        }
-        if campaign.round == Round::PreVote {
-            return self.campaign(now, Round::Vote, out);
-        }
-        let (term, votes) = (campaign.term, core::mem::take(&mut campaign.votes));
-        assert_eq!((term.leader, term.life), (self.me, self.incarnation), "a node wins only its own term");
-        self.observe_term(term);
-        let mut leader = Leader::new(term, self.lapses.can_be_undone());
-        for (voter, report) in votes {
-            leader.record_report(voter, &report);
-            // It is newer than the voter's last heartbeat.
-            self.peers.set_report(voter, report);
-        }
-        self.offers_changed += 1;
-        self.election.role = Role::Leader(Box::new(leader));
-        self.lead(now, out);
+        // No candidate counts the last leader, so that node finds them all worse connected than itself and refuses them. This
+        // gives nodes time to return after a stall. But a bare majority needs its vote, so it then asks for one node less.
+        let is_last_leader = self.term().number > 0 && self.term().leader == self.me;
+        let is_bare_majority = own_reach as usize + 1 == self.voters.quorum();
+        let has_waited =
+            self.election.has_been_leaderless_for(now, self.timing.lengthened(LAST_LEADER_WAITS));
+        if is_last_leader && is_bare_majority && has_waited { own_reach.saturating_sub(1) } else { own_reach }
     }
 }
 
@@ -382,6 +523,7 @@ impl Election {
         }
     }
 
+    /// The leader's state, if this node leads.
     pub(super) fn as_leader(&self) -> Option<&Leader> {
         if let Role::Leader(leader) = &self.role { Some(leader) } else { None }
     }
@@ -399,34 +541,49 @@ impl Election {
         }
     }
 
+    /// Whether this node has a campaign that is still open, and not yet due to be repeated.
+    fn awaits_votes(&self, now: Instant) -> bool {
+        now < self.retry_at && matches!(&self.role, Role::Candidate(campaign) if campaign.is_open(now))
+    }
+
+    fn has_been_leaderless_for(&self, now: Instant, span: Duration) -> bool {
+        self.leaderless_since.is_some_and(|since| now.since(since) >= span)
+    }
+
+    /// Ends this node's leadership or campaign.
     pub(super) fn become_follower(&mut self) {
         self.role = Role::Follower;
     }
 
-    /// A leader becomes a follower. A candidate stays one: its term may still be the later one.
+    /// Makes a leader a follower. A candidate stays one, because its term may still be the later one.
     pub(super) fn step_down(&mut self) {
         if matches!(self.role, Role::Leader(_)) {
             self.become_follower();
         }
     }
 
-    /// The current term has no leader.
+    /// Records that the current term has no leader.
     pub(super) const fn vacate(&mut self) {
         self.vacant = true;
     }
 
-    /// The current term's leader has sent an assignment. One that was in flight when it resigned proves nothing.
+    /// Records that the current term's leader has sent an assignment, which shows that it has won its election.
     pub(super) fn leader_is_active(&mut self) {
-        self.vacant = self.resigned == self.term;
+        // An assignment that was in flight when the leader resigned proves nothing.
+        let has_resigned = self.resigned == self.term;
+        self.vacant = has_resigned;
     }
 
+    /// Handles the resignation of the leader of `term`.
     pub(super) fn on_resignation(&mut self, term: Term, successor: Option<Member>) {
         if term == self.term {
-            (self.vacant, self.successor, self.resigned) = (true, successor, term);
+            self.vacant = true;
+            self.successor = successor;
+            self.resigned = term;
         }
     }
 
-    /// The voters have changed: votes and expiry confirmations collected so far no longer count.
+    /// Discards the votes and expiry confirmations collected so far. They may not be a majority of a new set of voters.
     pub(super) fn discard_tallies(&mut self) {
         match &mut self.role {
             Role::Follower => {}
@@ -435,98 +592,120 @@ impl Election {
         }
     }
 
-    /// Node numbers have changed their meaning, and with them all terms.
+    /// Forgets all terms, because the node numbers in them now stand for other nodes.
     pub(super) fn forget_terms(&mut self) {
         assert!(self.own_term().is_none(), "only a follower forgets its term");
-        (self.term, self.resigned, self.vacant, self.successor) =
-            (Term::default(), Term::default(), true, None);
+
+        self.term = Term::default();
+        self.resigned = Term::default();
+        self.vacant = true;
+        self.successor = None;
     }
 }
 
-impl Campaign {
-    /// Whether votes still count.
-    fn is_open(&self, now: Instant) -> bool {
-        now < self.closes_at
-    }
-}
-
-/// For the model checker: see [`relative`](super::relative).
+/// The normal form for the model checker: see [`relative`](super::relative).
 impl Election {
     pub(super) fn shift(&mut self, shift: &Shift, last_heartbeat: Instant) {
         // A turn that had passed by the last heartbeat sets no deadline any more.
-        for at in [&mut self.vote_expiry, &mut self.retry_at] {
-            if *at <= last_heartbeat {
-                *at = Instant::START;
+        for earliest_turn in [&mut self.vote_expiry, &mut self.retry_at] {
+            if *earliest_turn <= last_heartbeat {
+                *earliest_turn = Instant::START;
             } else {
-                shift.moment(at);
+                shift.moment(earliest_turn);
             }
         }
-        self.leaderless_since.iter_mut().for_each(|at| shift.moment(at));
+
+        if let Some(since) = &mut self.leaderless_since {
+            shift.moment(since);
+        }
+
         match &mut self.role {
-            Role::Candidate(campaign) if campaign.is_open(shift.now) => {
-                shift.moment(&mut campaign.closes_at);
-            }
-            Role::Follower | Role::Candidate(_) => self.become_follower(),
+            Role::Follower => {}
+            Role::Candidate(campaign) if campaign.is_open(shift.now) => shift.moment(&mut campaign.closes_at),
+            // A candidate that can no longer win behaves like a follower.
+            Role::Candidate(_) => self.become_follower(),
             Role::Leader(leader) => leader.shift(shift),
         }
     }
 
-    pub(super) fn renumber(&mut self, me: Member, new: &mut Renumber<'_>) {
-        self.term.renumber(new);
-        self.resigned.renumber(new);
+    pub(super) fn renumber(&mut self, me: Member, map: &mut Renumber<'_>) {
+        self.term.renumber(map);
+        self.resigned.renumber(map);
+
         match &mut self.role {
             Role::Follower => {}
             Role::Candidate(campaign) => {
-                for (member, report) in &mut campaign.votes {
-                    report.renumber(*member, campaign.term.leader, new);
+                for (voter, report) in &mut campaign.votes {
+                    report.renumber(*voter, campaign.term.leader, map);
                 }
-                campaign.term.renumber(new);
+                campaign.term.renumber(map);
             }
-            Role::Leader(leader) => leader.renumber(me, new),
+            Role::Leader(leader) => leader.renumber(me, map),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::timing::Timing;
-    use super::super::{Config, Input, Plants};
     use super::*;
+    use crate::timing::Timing;
+    use crate::{Config, Input, Plants};
 
-    fn one_of_three(me: Member, life: u64) -> Leases {
-        let (voters, timing) = ([0, 1, 2].map(Member).into(), Timing::NORMAL);
-        let config = Config { me, voters, timing, life, pairs: false, plants: Plants::default() };
+    /// A node of a cluster of three.
+    fn one_of_three(me: Member, incarnation: u64) -> Leases {
+        let config = Config {
+            me,
+            voters: [0, 1, 2].map(Member).into(),
+            timing: Timing::NORMAL,
+            life: incarnation,
+            pairs: false,
+            plants: Plants::default(),
+        };
         Leases::new(config, Instant::START)
     }
 
     #[test]
     fn a_vote_from_before_the_voters_restart_does_not_count() {
-        let (now, voter, out) = (Instant(2_000_000), Member(1), &mut Vec::new());
-        let mut node = one_of_three(Member(0), 1);
-        node.grants.request(now, voter, (2, 1), Timing::NORMAL.requested(), true);
-        node.campaign(now, Round::Vote, out);
-        let term = node.election.own_term().unwrap();
-        for (life, wins) in [(1, false), (2, true)] {
-            node.on_vote(now, voter, (term, Round::Vote), one_of_three(voter, life).report(now), out);
-            assert_eq!(node.term() == term, wins, "a vote of incarnation {life}");
-        }
+        let now = Instant::START + Duration::from_secs(2);
+        let voter = Member(1);
+        let mut out = Vec::new();
+
+        // The candidate has granted a heartbeat of the voter's second incarnation.
+        let mut candidate = one_of_three(Member(0), 1);
+        candidate.grants.request(now, voter, (2, 1), Timing::NORMAL.requested(), true);
+        candidate.campaign(now, Round::Vote, &mut out);
+        let term = candidate.election.own_term().unwrap();
+
+        let before_restart = one_of_three(voter, 1).report(now);
+        candidate.on_vote(now, voter, (term, Round::Vote), before_restart, &mut out);
+        assert_ne!(candidate.term(), term, "the vote of the first incarnation is ignored");
+
+        let after_restart = one_of_three(voter, 2).report(now);
+        candidate.on_vote(now, voter, (term, Round::Vote), after_restart, &mut out);
+        assert_eq!(candidate.term(), term, "the vote of the second incarnation wins the election");
     }
 
     #[test]
     fn the_highest_term_does_not_overflow() {
         let mut node = one_of_three(Member(0), 1);
+        let highest = Term { number: u64::MAX, leader: Member(1), life: u64::MAX };
         let mut out = Vec::new();
-        let last = Term { number: u64::MAX, leader: Member(1), life: u64::MAX };
-        for tenth in 1..50 {
-            let now = Instant(tenth * 100_000);
+
+        // Node 2 grants every heartbeat, so the node has a lease. Once, its grants name a term whose leader is never heard.
+        for step in 1..50 {
+            let now = Instant::START + Duration::from_millis(100 * step);
             node.handle(now, Input::Wake, &mut out);
-            let term = if tenth == 15 { last } else { Term::default() };
-            for number in 1..=tenth * 4 {
-                let answer = Message::Answer { number, life: 1, knows: 0, term };
-                node.handle(now, Input::Heard(Member(2), answer), &mut out);
+
+            let term = if step == 15 { highest } else { Term::default() };
+            for number in 1..=step * 4 {
+                let grant = Message::Answer { number, life: 1, knows: 0, term };
+                node.handle(now, Input::Heard(Member(2), grant), &mut out);
             }
         }
-        let campaigned = |effect: &Effect| matches!(effect, Effect::SendAll(Message::Candidate { term, .. }) if term.number == u64::MAX);
-        assert!(out.iter().any(campaigned), "the node still campaigned");
+
+        let has_campaigned = out.iter().any(
+            |effect| matches!(effect, Effect::SendAll(Message::Candidate { term, .. }) if term.number == u64::MAX),
+        );
+        assert!(has_campaigned, "the node still campaigned");
     }
 }
