@@ -1,7 +1,15 @@
-//! A caller that has the last word on each address: by beacons in a pair, and by permits in a majority.
+//! *Admission* lets the caller have the last word on each address, so that safety need not depend on the leader.
 //!
-//! An assigned address then waits to be admitted. In return a node of a pair leads itself as soon as heartbeats fail in either
+//! Normally a lease holder acquires whatever the leader assigns to it. With admission, an assigned address waits until the
+//! caller [admits](Leases::admit) it, and the caller can have it released at any time. The cluster machine admits an address
+//!
+//! - in a majority, once it has a *permit*: a majority of the voters has reserved the address for this node;
+//! - in a pair, once the *partner*, the other of the two voters, has consented, or has been given notice by beacons.
+//!
+//! Since the caller then prevents split brain in a pair, a node of a pair elects itself as soon as heartbeats fail in either
 //! direction, and never yields to a partner that does not hear it.
+//!
+//! Those rules are in `core/cluster`. This file has the switches, and what the caller needs to know and do to apply them.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -13,23 +21,26 @@ use super::message::{Addresses, Lists, Report};
 use super::{Effect, Leases, Member, Mode, Plants};
 
 impl Leases {
-    /// While this node is in a pair, it acquires only what the caller [admits](Self::admit).
+    /// Makes this node acquire only what the caller [admits](Self::admit), whenever it is in a pair.
     pub const fn require_admission(&mut self) {
         self.pair.requires_admission = true;
     }
 
-    /// The same while this node needs a majority. All its heartbeats then have their lists, for the caller to read and omit.
+    /// Makes this node acquire only what the caller [admits](Self::admit), whenever it needs a majority.
+    ///
+    /// All its heartbeats then have their address lists. The caller reads them, and omits them for peers that know them.
     pub const fn require_permits(&mut self) {
         self.requires_permits = true;
     }
 
-    /// Whether that applies now.
+    /// Whether permits are [required](Self::require_permits), and this node currently needs a majority.
     #[must_use]
     #[inline]
     pub fn needs_permits(&self) -> bool {
         self.requires_permits && self.mode() == Mode::Majority
     }
 
+    /// Whether assigned addresses currently wait to be admitted, in a majority or in a pair.
     pub(super) fn needs_admission(&self) -> bool {
         self.needs_permits() || self.partner().is_some()
     }
@@ -40,7 +51,7 @@ impl Leases {
         !self.is_quarantined(now)
     }
 
-    /// The lists of a peer's report, which may have only their digest.
+    /// The address lists of a peer's report; `None` if it carries only their digest, and this node does not know them.
     #[must_use]
     pub fn lists_of<'a>(&'a self, peer: Member, report: &'a Report) -> Option<&'a Lists> {
         report.lists.as_deref().or_else(|| self.peers.lists_with(peer, report.digest))
@@ -58,26 +69,29 @@ impl Leases {
         self.holdings.state(address) == Some(State::Releasing)
     }
 
-    /// Whether the last assignment has an address, admitted or not.
+    /// Whether the leader's last assignment to this node includes an address, admitted or not.
     #[must_use]
     pub fn is_assigned(&self, address: IpAddr) -> bool {
         self.holdings.assigned().contains(&address)
     }
 
-    /// The other voter, if addresses wait to be admitted.
+    /// The other voter, if this node is in a pair and [requires admission](Self::require_admission).
     #[must_use]
     #[inline]
     pub fn partner(&self) -> Option<Member> {
-        let is_paired =
+        let has_partner =
             self.mode() == Mode::Pair && self.pair.requires_admission && self.voters.contains(self.me);
-        is_paired.then(|| self.others().next())?
+        if has_partner { self.others().next() } else { None }
     }
 
-    /// From when on the partner counts as lost, unless a heartbeat shows before that each node hears the other.
+    /// When the partner counts as lost, unless a heartbeat shows before then that each node hears the other.
     #[must_use]
     pub fn apart_at(&self) -> Instant {
-        let granted = self.partner().and_then(|partner| self.grants.expiry(partner));
-        granted.max(self.pair.mutual_at.map(|at| at + self.peer_timeout())).unwrap_or(Instant::START)
+        let grant_expiry = self.partner().and_then(|partner| self.grants.expiry(partner));
+        let timeout = self.pair.mutual_at.map(|mutual_at| mutual_at + self.peer_timeout());
+
+        // Both must have passed. A partner that was never heard is lost from the start.
+        grant_expiry.max(timeout).unwrap_or(Instant::START)
     }
 
     /// When the start-up silence ends.
@@ -86,7 +100,8 @@ impl Leases {
         self.quarantine.end(&self.timing)
     }
 
-    /// Acquires some assigned addresses, and releases others although they stay assigned.
+    /// Admits those addresses in `acquire` that are assigned to this node, and releases those in `release` although they
+    /// stay assigned.
     pub fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
         self.holdings.admit(acquire, release, out);
         self.acquire_assigned(now, out);
@@ -101,9 +116,9 @@ impl Leases {
     /// All [admitted](Self::is_admitted) addresses.
     #[must_use]
     pub fn admitted_addresses(&self) -> Addresses {
-        let mut all: Addresses = self.serving().collect();
-        all.merge(self.holdings.admitted());
-        all
+        let mut addresses: Addresses = self.serving().collect();
+        addresses.merge(self.holdings.admitted());
+        addresses
     }
 
     /// All addresses that the host [has yet to remove](Self::releases).
@@ -112,19 +127,20 @@ impl Leases {
         self.holdings.releasing().collect()
     }
 
-    /// Ends the lease early.
+    /// Ends the lease as if it had expired: the node stops serving, and starts a new incarnation.
     pub fn end_lease(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if self.lease.is_held() {
             self.lapse(now, out);
         }
     }
 
-    /// Stays silent for as long as after a start, which outlasts any lease and its fence.
+    /// Begins the start-up silence again, in which this node neither grants nor votes. It outlasts any lease and its fence.
     pub const fn restart_silence(&mut self, now: Instant) {
         self.quarantine.restart(now);
     }
 
-    /// The number of the last heartbeat that did not name all assigned addresses.
+    /// The number of the last heartbeat that did not name all assigned addresses. The partner's consent to them counts only
+    /// if it refers to a later one.
     #[must_use]
     pub const fn assigned_after(&self) -> u64 {
         self.pair.assigned_after
@@ -136,13 +152,13 @@ impl Leases {
         self.plants
     }
 
-    /// The number of the last heartbeat.
+    /// The number of the last heartbeat that this node has sent.
     #[must_use]
     pub const fn heartbeat_number(&self) -> u64 {
         self.heartbeats.number()
     }
 
-    /// Changes whenever the [lists](Self::lists) have been computed again.
+    /// Identifies the current [lists](Self::lists): the value of [`Self::changes`] when they were computed, and their digest.
     #[must_use]
     pub const fn lists_revision(&self) -> (u64, u64) {
         self.holdings.revision()

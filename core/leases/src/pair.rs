@@ -1,10 +1,17 @@
-//! When the two nodes of a pair meet again, both may be serving. The one that has the clients should keep them.
+//! Decides which node of a pair keeps an address that both hold when they meet again.
 //!
-//! When the partition heals, a node that started later and has never received anything from the other releases its
-//! addresses. Otherwise the node with the later term leads, and withdraws its revocation once the other's heartbeat
-//! names that term. An address that both hold stays with the other node if that one reported it before the partition,
-//! in the same incarnation; else it stays with the leader. A heartbeat that a granted one has overtaken makes no node
-//! release anything.
+//! In a *pair* either of the two voters is a quorum. Each node therefore keeps its lease when it loses contact with the
+//! other, its *partner*, and leases cannot keep both from serving; only [admission](super::admission) can. The rules here end
+//! such a split brain when the partition heals, preferably in favour of the node that has the clients:
+//!
+//! 1. A node that started later, and has never received anything from its partner, releases its addresses.
+//! 2. Otherwise the node with the later term leads. It withdraws its revocation of the partner once the partner's heartbeat
+//!    names that term.
+//! 3. An address that both hold stays with the partner if the partner's claim is *senior*: it reported the address before
+//!    the partition, in the same incarnation. Otherwise the address stays with the leader.
+//! 4. Without admission, a node also releases its addresses to a leader that does not hear it.
+//!
+//! A heartbeat that a granted one has overtaken makes no node release anything.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -23,18 +30,32 @@ pub(super) struct Pair {
     has_met: bool,
     /// When the partner's messages last began to arrive after a silence.
     resumed_at: Option<Instant>,
-    /// While both nodes hold some addresses: those that the partner has held since before they lost each other.
+    /// While both nodes hold some of the same addresses: those that the partner has held since before they lost each other.
     senior: Addresses,
-    /// Until a heartbeat of the partner is granted: its incarnation, and what it has reported before this node had it.
-    early_claims: (u64, Addresses),
-    /// The grant length in the partner's last heartbeat.
+    /// What the partner has reported while this node had not granted any of its heartbeats.
+    early_claims: EarlyClaims,
+    /// The grant length that the partner's last heartbeat requested.
     pub(super) partner_requests: Duration,
-    /// See [`admission`](super::admission). The next two fields stay unset without it.
+    /// Whether assigned addresses wait for the caller's [admission](super::admission). The next two fields stay unset without it.
     pub(super) requires_admission: bool,
-    /// When the last heartbeat arrived whose sender heard this node.
+    /// When the last heartbeat arrived that showed that the partner hears this node.
     pub(super) mutual_at: Option<Instant>,
-    /// The last heartbeat before an assignment added an address.
+    /// The number of this node's last heartbeat before an assignment added an address.
     pub(super) assigned_after: u64,
+}
+
+/// The addresses that one incarnation of the partner has reported as held before this node had them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct EarlyClaims {
+    incarnation: u64,
+    addresses: Addresses,
+}
+
+impl EarlyClaims {
+    fn contains(&self, incarnation: u64, address: &IpAddr) -> bool {
+        self.incarnation == incarnation && self.addresses.contains(address)
+    }
 }
 
 impl Leases {
@@ -43,86 +64,121 @@ impl Leases {
         self.pair.senior.contains(&address)
     }
 
-    /// This node has the clients, so it does not release its addresses for having started after its partner.
+    /// Keeps this node from releasing its addresses for having started after its partner. The caller knows that this node
+    /// has the clients.
     pub const fn ignore_start_order(&mut self) {
         self.pair.has_met = true;
     }
 
-    /// Whether a partner whose incarnation was revoked may go on with it. It has held its lease throughout, since in a
-    /// pair it needs no grant, and a revocation would end its clients' connections.
+    /// Whether a partner whose incarnation was revoked may go on with that incarnation (rule 2). It has held its lease
+    /// throughout, since in a pair it needs no grant, and a new incarnation would end its clients' connections.
     pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
         self.mode() == Mode::Pair && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
     }
 
-    /// Compares a granted report of the partner with the last one. `was_live`: the grant for that one had not expired.
+    /// Works out which of the partner's claims are senior (rule 3), from a report that has been granted but not yet stored.
+    /// `was_live` says whether the grant for the previous report was still running.
     pub(super) fn compare_claims(&mut self, partner: Member, was_live: bool, report: &Report) {
-        let is_contested = || self.holdings.overlaps(&report.lists().holds);
+        // The nodes have not lost each other, and no earlier conflict is left to resolve.
         if was_live && self.pair.senior.is_empty() {
             return;
         }
-        let (incarnation, early) = core::mem::take(&mut self.pair.early_claims);
-        match self.report_of(partner).filter(|last| last.life == report.life && is_contested()) {
-            None if incarnation == report.life && is_contested() => self.pair.senior = early,
-            None => self.pair.senior.clear(),
-            Some(last) if !was_live && self.pair.senior.is_empty() => {
-                self.pair.senior = last.lists().holds.clone();
+
+        let early_claims = core::mem::take(&mut self.pair.early_claims);
+        if !self.holdings.overlaps(&report.lists().holds) {
+            self.pair.senior.clear();
+            return;
+        }
+
+        let incarnation = report.life;
+        if let Some(previous) = self.report_of(partner)
+            && previous.life == incarnation
+        {
+            // Only when the conflict is first noticed is the stored report one from before the partition.
+            if self.pair.senior.is_empty() {
+                self.pair.senior = previous.lists().holds.clone();
             }
-            Some(_) => {}
+        } else if early_claims.incarnation == incarnation {
+            self.pair.senior = early_claims.addresses;
+        } else {
+            // The partner has started a new incarnation, so its earlier claims no longer count.
+            self.pair.senior.clear();
         }
     }
 
     /// Remembers the claims of a partner that has had no grant yet, for example during the start-up silence. Only granted
     /// reports are stored, but these too show who has served first.
     pub(super) fn note_early_claims(&mut self, partner: Member, report: &Report) {
-        if self.pair.requires_admission && self.report_of(partner).is_none() {
-            let (incarnation, known) = &self.pair.early_claims;
-            let is_earlier = |address: &IpAddr| {
-                !self.is_admitted(*address) || *incarnation == report.life && known.contains(address)
-            };
-            let claims = report.lists().holds.iter().copied().filter(is_earlier).collect();
-            self.pair.early_claims = (report.life, claims);
+        if !self.pair.requires_admission || self.report_of(partner).is_some() {
+            return;
         }
+
+        // The partner was first if this node does not have the address, or did not when the partner first claimed it.
+        let incarnation = report.life;
+        let held = report.lists().holds.iter().copied();
+        let addresses = held
+            .filter(|address| {
+                !self.is_admitted(*address) || self.pair.early_claims.contains(incarnation, address)
+            })
+            .collect();
+        self.pair.early_claims = EarlyClaims { incarnation, addresses };
     }
 
-    /// Whether a later heartbeat than this one has a running grant. A stream delivers what was sent during a partition long
-    /// after datagrams have begun to pass again.
+    /// Whether a later heartbeat of the partner has a running grant. `heartbeat` is an incarnation and a heartbeat's number.
+    ///
+    /// A stream delivers what was sent during a partition long after datagrams have begun to pass again.
     pub(super) fn is_overtaken(&self, now: Instant, partner: Member, heartbeat: (u64, u64)) -> bool {
-        self.grants.is_active(now, partner)
-            && heartbeat < (self.grants.incarnation(partner), self.grants.number(partner))
+        let latest_granted = (self.grants.incarnation(partner), self.grants.number(partner));
+        self.grants.is_active(now, partner) && heartbeat < latest_granted
     }
 
-    /// Releases all addresses if the partner holds some of them too and has the better claim. `number` is that of its
-    /// heartbeat; `deaf_leader` means that it leads and does not hear this node.
+    /// Releases all addresses if the partner holds some of them too, and this node has to yield (rules 1 and 4).
+    ///
+    /// `number` and `report` are from the partner's heartbeat. `is_deaf_leader` says that the partner leads, and does not hear
+    /// this node.
     pub(super) fn resolve_pair_conflict(
         &mut self,
         now: Instant,
         (number, report): (u64, &Report),
-        deaf_leader: bool,
+        is_deaf_leader: bool,
         out: &mut Vec<Effect>,
     ) {
-        let planted = self.plants.has(Plant::BootingPartnerStays);
-        // Heartbeats are numbered from the start: the partner was serving when this node came up without hearing it.
-        let came_later = !core::mem::replace(&mut self.pair.has_met, true)
+        let is_first_meeting = !self.pair.has_met;
+        self.pair.has_met = true;
+
+        // Heartbeats are numbered from the start, so a partner with a higher number was serving when this node came up.
+        let has_started_later = is_first_meeting
             && number > self.heartbeats.number()
-            && !planted;
-        // An asymmetric partition: the leader serves everything and cannot be told otherwise. Right after a silence it
-        // has merely not heard this node yet.
-        let is_one_way = deaf_leader
-            && (!self.pair.requires_admission || self.plants.has(Plant::HolderYieldsToDeafPartner))
-            && (planted || self.pair.resumed_at.is_none_or(|at| now.since(at) >= self.timing.lease));
-        if (came_later || is_one_way) && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds)
-        {
+            && !self.plants.has(Plant::BootingPartnerStays);
+        let must_yield = has_started_later || (is_deaf_leader && self.yields_to_deaf_leader(now));
+
+        if must_yield && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds) {
             self.start_incarnation(out);
             self.heartbeats.send_at(now);
         }
     }
 
-    /// A leader that has placed the addresses without its partner must not take them from it before it has placed again.
-    /// The same goes for the partner's first report in this term: the one before may have waited in a queue during a stall.
+    /// Whether this node gives way to a leader that does not hear it. In such an asymmetric partition the leader serves
+    /// everything, and cannot be told otherwise.
+    fn yields_to_deaf_leader(&self, now: Instant) -> bool {
+        // With admission, the caller settles this by beacons.
+        if self.pair.requires_admission && !self.plants.has(Plant::HolderYieldsToDeafPartner) {
+            return false;
+        }
+
+        // Right after a silence, the leader has merely not heard this node yet.
+        let has_just_resumed =
+            self.pair.resumed_at.is_some_and(|resumed_at| now.since(resumed_at) < self.timing.lease);
+        !has_just_resumed || self.plants.has(Plant::BootingPartnerStays)
+    }
+
+    /// On the leader: discards a placement that was made without the partner's report, which has just arrived. That
+    /// placement would take the partner's addresses from it. `is_first` says that this is its first report in this term.
     pub(super) fn partner_reported(&mut self, partner: Member, is_first: bool) {
-        if let Some(leader) = self.election.as_leader_mut()
-            && (is_first || leader.unreachable().contains(&partner))
-        {
+        let Some(leader) = self.election.as_leader_mut() else { return };
+
+        // A report from before this term does not count, because it may have waited in a queue during a stall.
+        if is_first || leader.unreachable().contains(&partner) {
             leader.clear_goal();
             self.offers_changed += 1;
         }
@@ -130,29 +186,39 @@ impl Leases {
 }
 
 impl Pair {
+    /// Records that the partner's messages have begun to arrive after a silence.
     pub(super) const fn contact_resumed(&mut self, now: Instant) {
         self.resumed_at = Some(now);
     }
 
-    /// For the model checker: see [`relative`](super::relative).
+    /// Shifts the times for the model checker: see [`relative`](super::relative).
     pub(super) fn shift(&mut self, shift: &Shift) {
-        self.resumed_at = self.resumed_at.filter(|at| shift.is_within(shift.lease, *at));
-        self.resumed_at.iter_mut().for_each(|at| shift.moment(at));
+        let Some(resumed_at) = &mut self.resumed_at else { return };
+
+        if shift.is_within(shift.lease, *resumed_at) {
+            shift.moment(resumed_at);
+        } else {
+            // After the length of a lease, the resumption has no effect any more.
+            self.resumed_at = None;
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::message::Message;
-    use super::super::timing::Timing;
-    use super::super::{Config, Input, Plants};
     use super::*;
+    use crate::message::Message;
+    use crate::timing::Timing;
+    use crate::{Config, Input, Members, Plants};
 
-    fn node(me: u32) -> Leases {
-        let voters = [0, 1].map(Member).into();
+    const ME: Member = Member(0);
+    const PARTNER: Member = Member(1);
+
+    /// A node of a pair, with the shortest timing.
+    fn node(me: Member) -> Leases {
         let config = Config {
-            me: Member(me),
-            voters,
+            me,
+            voters: [ME, PARTNER].into(),
             timing: Timing::for_failover(Timing::FAILOVER_MIN),
             life: 1,
             pairs: true,
@@ -161,27 +227,34 @@ mod tests {
         Leases::new(config, Instant::START)
     }
 
+    /// Delivers the partner's heartbeat with this number, and returns how long the node then waits for a silent partner.
+    fn timeout_after_heartbeat(leases: &mut Leases, number: u64, requested: Duration) -> Duration {
+        let now = Instant::START + Duration::from_secs(10);
+        let report = Report { hears: Members::from_iter([ME]), ..node(PARTNER).report(now) };
+        let heartbeat = Message::Heartbeat {
+            number,
+            asks: requested,
+            term: leases.term(),
+            report,
+            shuns: Members::default(),
+        };
+
+        leases.handle(now, Input::Heard(PARTNER, heartbeat), &mut Vec::new());
+        leases.peer_timeout()
+    }
+
     /// Otherwise a node with a short timing would give up on a partner that has begun to send less often.
     #[test]
     fn an_overtaken_heartbeat_does_not_shorten_the_wait_for_the_partner() {
-        let now = Instant::START + Duration::from_secs(10);
-        let mut report = node(1).reports(now).pop().unwrap().1;
-        report.hears = [Member(0)].into_iter().collect();
-        let mut leases = node(0);
-        let mut timeout_after = |number, millis| {
-            let asks = Duration::from_millis(millis);
-            let heartbeat = Message::Heartbeat {
-                number,
-                asks,
-                term: leases.term(),
-                report: report.clone(),
-                shuns: Default::default(),
-            };
-            leases.handle(now, Input::Heard(Member(1), heartbeat), &mut Vec::new());
-            leases.peer_timeout()
-        };
-        let long = timeout_after(2, 200);
-        assert_eq!(timeout_after(1, 30), long);
-        assert!(timeout_after(3, 30) < long);
+        let long_grant = Duration::from_millis(200);
+        let short_grant = Duration::from_millis(30);
+        let mut leases = node(ME);
+        let long_timeout = timeout_after_heartbeat(&mut leases, 2, long_grant);
+
+        let after_earlier = timeout_after_heartbeat(&mut leases, 1, short_grant);
+        assert_eq!(after_earlier, long_timeout);
+
+        let after_later = timeout_after_heartbeat(&mut leases, 3, short_grant);
+        assert!(after_later < long_timeout);
     }
 }

@@ -1,4 +1,14 @@
-//! The voters, and how a running node switches to another set of them.
+//! The *voters*, whose grants and votes count, how many of them make a *quorum*, and how a running node switches to others.
+//!
+//! The protocol is safe because any two majorities of the voters share a node. A change of the voters preserves that:
+//!
+//! 1. It adds or removes one voter, so every majority of the old set still shares a node with every majority of the new one.
+//! 2. The next change waits until the new set is *settled*. Once a quorum of it has renewed this node's lease, those voters
+//!    have left the old set, which can then grant no lease. One longest grant later, all of its leases have expired.
+//! 3. Until then a removed voter may still have a lease. The voters are *changing*: no address moves, and no leader is elected.
+//!
+//! With `standin.toml`, [`Membership`](super::membership::Membership) chooses each set, and follows the first two rules.
+//! Without it, [`Leases::step_voters`] does.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -31,10 +41,11 @@ impl Mode {
     }
 }
 
+/// The voters that this node currently uses.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Voters {
-    /// In ascending order.
+    /// The voters, in ascending order.
     all: Vec<Member>,
     /// Whether either of exactly two voters is a quorum.
     two_node_rule: bool,
@@ -42,7 +53,7 @@ pub(super) struct Voters {
     suspended: bool,
     /// Whether this node neither gives nor counts grants, because these may not be the real voters.
     abstaining: bool,
-    /// Whether leases granted by an earlier set have to be waited out.
+    /// Whether the voters count as changing until this set is settled.
     changed: bool,
     /// When a quorum of this set first renewed this node's lease.
     active_since: Option<Instant>,
@@ -73,35 +84,43 @@ impl Leases {
     /// A step adds or removes one voter, so that old and new majorities intersect. The next step waits until all leases
     /// granted by the old set have expired.
     pub fn step_voters(&mut self, now: Instant, wanted: &BTreeSet<Member>) -> bool {
-        let differs = |member: &Member| self.voters.contains(*member) != wanted.contains(member);
-        let Some(step) = self.voters.all.iter().chain(wanted).copied().filter(differs).min() else {
-            return false;
-        };
+        let mentioned = self.voters.all.iter().chain(wanted).copied();
+        let differing = mentioned.filter(|member| self.voters.contains(*member) != wanted.contains(member));
+        let Some(next) = differing.min() else { return false };
+
         if !self.lease.is_held() {
             // No majority shares this node's list, so it adopts the new one as if it had just started.
             self.voters = Voters::new(wanted.clone(), self.voters.two_node_rule);
             self.quarantine.restart(now);
+
             let mut released = Vec::new();
             self.start_incarnation(&mut released);
             assert!(released.is_empty(), "no address is served without a lease");
             return true;
         }
-        if !self.voters_are_settled(now) || step == self.me {
+
+        if !self.voters_are_settled(now) || next == self.me {
             return false;
         }
+
         let mut voters = self.voters.all.clone();
-        match voters.binary_search(&step) {
-            _ if self.plants.has(Plant::TwoVotersAtOnce) => voters = wanted.iter().copied().collect(),
-            Ok(at) => drop(voters.remove(at)),
-            Err(at) => voters.insert(at, step),
+        match voters.binary_search(&next) {
+            Ok(index) => {
+                voters.remove(index);
+            }
+            Err(index) => voters.insert(index, next),
         }
+        if self.plants.has(Plant::TwoVotersAtOnce) {
+            voters = wanted.iter().copied().collect();
+        }
+
         self.switch_voters(now, voters);
         self.voters.changed = true;
         true
     }
 
-    /// Adopts this node's number and the voters from a committed list. With `renumbered`, numbers now stand for other
-    /// nodes, so this node forgets its peers and starts over.
+    /// Adopts the voters of a committed node list, in ascending order. With `renumbered`, numbers now stand for other nodes,
+    /// so this node starts over with the number `me`.
     pub(super) fn adopt_voters(
         &mut self,
         now: Instant,
@@ -110,24 +129,37 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         if renumbered {
-            self.resign(out);
-            self.start_incarnation(out);
-            self.holdings.release_kept(out);
-            (self.me, self.peers, self.grants) = (me, Peers::default(), Grants::default());
-            self.election.forget_terms();
-            self.quarantine.restart(now);
-            let silence_ends = self.quarantine.end(&self.timing);
-            assert!(silence_ends >= now + self.longest_grant(), "the silence outlasts the forgotten grants");
+            self.start_over_as(now, me, out);
+            self.voters.changed = false;
+        } else {
+            // A voter that an earlier list has removed may still have a lease too.
+            let removes_voter = self.voters.all.iter().any(|voter| voters.binary_search(voter).is_err());
+            self.voters.changed = removes_voter || self.voters_are_changing(now);
         }
-        let is_removed = |voter: &Member| voters.binary_search(voter).is_err();
-        self.voters.changed =
-            !renumbered && (self.voters_are_changing(now) || self.voters.all.iter().any(is_removed));
+
         self.switch_voters(now, voters);
+    }
+
+    /// Releases all addresses, forgets everything that refers to nodes by their numbers, and takes the number `me`.
+    fn start_over_as(&mut self, now: Instant, me: Member, out: &mut Vec<Effect>) {
+        self.resign(out);
+        self.start_incarnation(out);
+        self.holdings.release_kept(out);
+
+        self.me = me;
+        self.peers = Peers::default();
+        self.grants = Grants::default();
+        self.election.forget_terms();
+
+        // The node has forgotten its grants as in a restart, so it must be silent until all of them have expired.
+        self.quarantine.restart(now);
+        let silence_end = self.quarantine.end(&self.timing);
+        assert!(silence_end >= now + self.longest_grant(), "the silence outlasts the forgotten grants");
     }
 
     /// Whether all leases granted by an earlier set of voters have expired.
     pub(super) fn voters_are_settled(&self, now: Instant) -> bool {
-        self.voters.active_since.is_some_and(|at| now >= at + with_drift(self.longest_grant()))
+        self.voters.active_since.is_some_and(|since| now >= since + with_drift(self.longest_grant()))
     }
 
     /// Whether a removed voter may still have a lease.
@@ -135,11 +167,16 @@ impl Leases {
         self.voters.changed && !self.voters_are_settled(now)
     }
 
-    /// The current lease keeps its end, but only the new voters can renew it.
+    /// Replaces the voters. The current lease keeps its end, but only the new voters can renew it.
     fn switch_voters(&mut self, now: Instant, voters: Vec<Member>) {
-        let end = self.lease_end().map(|end| end.min(now + self.timing.lease));
-        (self.voters.all, self.voters.active_since) = (voters, None);
-        self.lease.carry_over(end);
+        // The end of the lease depends on the size of the quorum, so it is read while the old voters still apply.
+        let lease_end = self.lease_end().map(|end| end.min(now + self.timing.lease));
+
+        self.voters.all = voters;
+        self.voters.active_since = None;
+
+        // Grants, votes and confirmations of the old voters must not add up with those of the new ones.
+        self.lease.carry_over(lease_end);
         self.election.discard_tallies();
         self.heartbeats.send_at(now);
     }
@@ -157,13 +194,14 @@ impl Voters {
         }
     }
 
+    /// The voters, in ascending order.
     pub(super) fn all(&self) -> &[Member] {
         &self.all
     }
 
     #[inline]
     pub(super) fn contains(&self, member: Member) -> bool {
-        // Numbers have gaps only after a node has been removed.
+        // A voter's number is usually its index, which saves the search. Numbers have gaps only after a node has been removed.
         self.all.get(member.0 as usize) == Some(&member) || self.all.binary_search(&member).is_ok()
     }
 
@@ -177,6 +215,7 @@ impl Voters {
         self.suspended = !is_pair;
     }
 
+    /// Sets whether this node neither gives nor counts grants, because these may not be the real voters.
     pub(super) const fn set_abstaining(&mut self, abstaining: bool) {
         self.abstaining = abstaining;
     }
@@ -193,13 +232,15 @@ impl Voters {
         }
     }
 
-    /// A quorum of these voters has renewed this node's lease.
+    /// Records that a quorum of these voters has renewed this node's lease.
     pub(super) fn renewed(&mut self, now: Instant) {
         self.active_since.get_or_insert(now);
     }
 
-    /// For the model checker: see [`relative`](super::relative).
+    /// Shifts the times for the model checker: see [`relative`](super::relative).
     pub(super) fn shift(&mut self, shift: &Shift) {
-        self.active_since.iter_mut().for_each(|at| shift.moment(at));
+        if let Some(since) = &mut self.active_since {
+            shift.moment(since);
+        }
     }
 }
