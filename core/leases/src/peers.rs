@@ -1,4 +1,11 @@
-//! What this node knows of each peer: its last message, its report and address lists, and whether it is excluded.
+//! What this node knows of each peer: when it last heard from it, its report and address lists, and whether it is excluded.
+//!
+//! A *report* is a node's description of its own state, which its heartbeats and votes carry. Its *lists* name the addresses
+//! that the node holds, is releasing and could serve. They can be long, so once the receiver has acknowledged their *digest*,
+//! a hash, heartbeats carry only that. This file keeps the lists and puts them back. A report whose lists are unknown is
+//! never stored, because it would look as if its sender had no address.
+//!
+//! An *exclusion* is the leader's instruction to give no grants to a node that blocks it.
 
 use alloc::sync::Arc;
 
@@ -11,82 +18,111 @@ use super::members::Members;
 use super::message::{Addresses, Lists, Report};
 use super::relative::{Count, Renumber, Shift};
 
-/// How long the exclusions in a leader's heartbeat apply.
+/// How long the exclusions in a leader's heartbeat apply, unless another heartbeat replaces them.
 const EXCLUSION_VALIDITY: Duration = Duration::from_secs(1);
 
+/// What this node has received from one peer, whether or not it has granted its heartbeats.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Contact {
-    /// When its last message arrived.
+    /// When the peer's last message arrived.
     heard_at: Option<Instant>,
-    /// The digest of this node's lists that it has acknowledged.
+    /// The digest of this node's lists that the peer has acknowledged.
     acknowledged: u64,
-    /// Its own lists, kept for heartbeats that carry only the digest.
+    /// The peer's own lists, kept for heartbeats that carry only their digest.
     lists: Option<Digested>,
 }
 
+impl Contact {
+    fn is_heard_within(&self, now: Instant, window: Duration) -> bool {
+        self.heard_at.is_some_and(|heard_at| now.since(heard_at) < window)
+    }
+
+    /// The peer's lists, if the known ones have this digest.
+    fn lists_with(&self, digest: u64) -> Option<&Arc<Lists>> {
+        let known = self.lists.as_ref()?;
+        (known.digest == digest).then_some(&known.lists)
+    }
+
+    /// Whether the peer's known lists show that it holds any of these addresses.
+    fn holds_any(&self, addresses: &Addresses) -> bool {
+        let Some(known) = &self.lists else { return false };
+        known.lists.holds.iter().any(|address| addresses.contains(address))
+    }
+}
+
+/// What this node knows of all other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Peers {
     contacts: SortedMap<Member, Contact>,
-    /// The report of each peer's latest granted heartbeat or vote.
+    /// The report of each peer's latest granted heartbeat or vote, always with its lists.
     reports: SortedMap<Member, Report>,
-    /// The nodes that the leader excludes.
+    /// The nodes that the leader's last heartbeat has excluded.
     excluded: Members,
+    /// When those exclusions end.
     excluded_until: Instant,
 }
 
 impl Peers {
     /// Records that a message arrived. Returns whether the sender had been silent for `window`.
     pub(super) fn record_contact(&mut self, now: Instant, from: Member, window: Duration) -> bool {
-        let before = self.contacts.entry(from).or_default().heard_at.replace(now);
-        before.is_none_or(|before| now.since(before) >= window)
+        let contact = self.contacts.entry(from).or_default();
+        let was_silent = !contact.is_heard_within(now, window);
+        contact.heard_at = Some(now);
+        was_silent
     }
 
     /// The nodes from which a message arrived within `window`.
     pub(super) fn heard_within(&self, now: Instant, window: Duration) -> Members {
-        let recent = |contact: &Contact| contact.heard_at.is_some_and(|at| now.since(at) < window);
-        self.contacts.iter().filter(|(_, contact)| recent(contact)).map(|(member, _)| *member).collect()
+        self.contacts
+            .iter()
+            .filter(|(_, contact)| contact.is_heard_within(now, window))
+            .map(|(member, _)| *member)
+            .collect()
     }
 
     /// Whether a node from which a message arrived within `window` holds any of these addresses.
     pub(super) fn any_holds(&self, now: Instant, window: Duration, addresses: &Addresses) -> bool {
-        let recent = |contact: &&Contact| contact.heard_at.is_some_and(|at| now.since(at) < window);
-        let mut known = self.contacts.values().filter(recent).filter_map(|contact| contact.lists.as_ref());
-        known.any(|known| known.lists.holds.iter().any(|address| addresses.contains(address)))
+        self.contacts
+            .values()
+            .any(|contact| contact.is_heard_within(now, window) && contact.holds_any(addresses))
     }
 
     /// The time since a node's last message; `None` if there was none.
-    pub(super) fn silence(&self, now: Instant, of: Member) -> Option<Duration> {
-        self.contacts.get(&of)?.heard_at.map(|at| now.since(at))
+    pub(super) fn silence(&self, now: Instant, member: Member) -> Option<Duration> {
+        let heard_at = self.contacts.get(&member)?.heard_at?;
+        Some(now.since(heard_at))
     }
 
-    /// A node counts as never heard, so that no timeout waits for it.
+    /// Treats a node as never heard, so that no timeout waits for it.
     pub(super) fn forget_contact(&mut self, member: Member) {
         self.contacts.entry(member).or_default().heard_at = None;
     }
 
-    /// The number now belongs to another node, or to none.
+    /// Forgets a node whose number now belongs to another node, or to none.
     pub(super) fn forget(&mut self, member: Member) {
         self.contacts.remove(&member);
         self.reports.remove(&member);
     }
 
+    /// The report of each peer's latest granted heartbeat or vote, however old it is.
     pub(super) const fn reports(&self) -> &SortedMap<Member, Report> {
         &self.reports
     }
 
+    /// Stores a report whose lists have been [resolved](Self::resolve_lists).
     pub(super) fn set_report(&mut self, member: Member, report: Report) {
         assert!(report.lists.is_some(), "a report's lists are resolved before it is stored");
         self.reports.insert(member, report);
     }
 
-    /// A node has acknowledged this node's lists with this digest.
+    /// Records that a node knows those lists of this node that have this digest.
     pub(super) fn acknowledge(&mut self, member: Member, digest: u64) {
         self.contacts.entry(member).or_default().acknowledged = digest;
     }
 
-    /// Whether a node has acknowledged this digest.
+    /// Whether this is the last digest that a node has acknowledged.
     pub(super) fn has_acknowledged(&self, member: Member, digest: u64) -> bool {
         self.contacts.get(&member).is_some_and(|contact| contact.acknowledged == digest)
     }
@@ -99,31 +135,30 @@ impl Peers {
 
     /// A node's lists, if those with this digest are known.
     pub(super) fn lists_with(&self, member: Member, digest: u64) -> Option<&Lists> {
-        self.contacts
-            .get(&member)?
-            .lists
-            .as_ref()
-            .filter(|known| known.digest == digest)
-            .map(|known| &*known.lists)
+        self.contacts.get(&member)?.lists_with(digest).map(Arc::as_ref)
     }
 
-    /// Fills in a report's lists from its digest. `None` if they are not known.
+    /// Returns a report with its lists; `None` if it has only a digest, and that is not the digest of the known lists.
     #[inline]
     pub(super) fn resolve_lists(&mut self, from: Member, report: Report) -> Option<Report> {
-        let known = &mut self.contacts.entry(from).or_default().lists;
+        let contact = self.contacts.entry(from).or_default();
+
         if let Some(lists) = &report.lists {
-            if known.as_ref().is_none_or(|known| known.digest != report.digest) {
-                *known = Some(Digested { digest: report.digest, lists: Arc::clone(lists) });
+            // Later heartbeats may carry only the digest of these lists.
+            if contact.lists_with(report.digest).is_none() {
+                contact.lists = Some(Digested { digest: report.digest, lists: Arc::clone(lists) });
             }
             return Some(report);
         }
-        let Digested { lists, .. } = known.as_ref().filter(|known| known.digest == report.digest)?;
+
+        let lists = contact.lists_with(report.digest)?;
         Some(Report { lists: Some(Arc::clone(lists)), ..report })
     }
 
-    /// Applies the exclusions of a leader's heartbeat.
-    pub(super) fn exclude(&mut self, now: Instant, all: Members) {
-        (self.excluded, self.excluded_until) = (all, now + EXCLUSION_VALIDITY);
+    /// Replaces the exclusions by those of a leader's heartbeat.
+    pub(super) fn exclude(&mut self, now: Instant, excluded: Members) {
+        self.excluded = excluded;
+        self.excluded_until = now + EXCLUSION_VALIDITY;
     }
 
     /// Whether a node must not be given grants.
@@ -131,41 +166,43 @@ impl Peers {
         now < self.excluded_until && self.excluded.contains(member)
     }
 
-    /// Exclusions end with the term of the leader that made them.
+    /// Ends all exclusions. They do not outlast the term of the leader that made them.
     pub(super) fn clear_exclusions(&mut self) {
-        (self.excluded, self.excluded_until) = (Members::default(), Instant::START);
+        self.excluded = Members::default();
+        self.excluded_until = Instant::START;
     }
 
+    /// Asserts the invariants.
     pub(super) fn check(&self, me: Member) {
-        assert!(
-            !self.contacts.contains_key(&me) && !self.reports.contains_key(&me),
-            "a node is not its own peer"
-        );
+        assert!(!self.contacts.contains_key(&me), "a node is not its own peer");
+        assert!(!self.reports.contains_key(&me), "a node does not store its own report");
     }
 }
 
-/// For the model checker: see [`relative`](super::relative).
+/// The normal form for the model checker: see [`relative`](super::relative).
 impl Peers {
     pub(super) fn shift(&mut self, shift: &Shift) {
         for contact in self.contacts.values_mut() {
-            if let Some(at) = &mut contact.heard_at {
-                shift.moment(at);
+            if let Some(heard_at) = &mut contact.heard_at {
+                shift.moment(heard_at);
             }
         }
+
         if self.excluded_until <= shift.now {
             self.clear_exclusions();
         } else {
             shift.moment(&mut self.excluded_until);
         }
+
         for report in self.reports.values_mut() {
-            // It only matters whether the peer has accepted any assignment.
+            // In a stored report it only matters whether the peer has accepted any assignment.
             report.order = report.order.min(1);
         }
     }
 
-    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
+    pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
         for (member, report) in &mut self.reports {
-            report.life = new(Count::Life(*member), report.life);
+            report.life = map(Count::Life(*member), report.life);
         }
     }
 }

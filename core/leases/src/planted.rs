@@ -1,4 +1,11 @@
-//! Deliberate bugs, each of which the tests must find.
+//! Deliberate bugs in the lease protocol and the cluster machine, which show that the tests would find real ones.
+//!
+//! Each [`Plant`] breaks one rule, wherever the code asks `plants.has(Plant::…)`. A run has at most one. Without the feature
+//! `plants` of `standin-base` that call is a constant `false`, so a daemon contains none of them: when you read the protocol,
+//! take each such condition as false.
+//!
+//! An entry of the table has the variant, and the name that the simulator's `--plant` takes. Its comment describes the
+//! *wrong* behaviour, and the simulator shows it to users.
 
 use standin_base::plants::plants;
 

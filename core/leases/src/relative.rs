@@ -1,8 +1,12 @@
 //! A normal form of a node's state, so that a model checker recognises equivalent states.
 //!
-//! [`Leases::normalized`] shifts all times to a fixed present and drops what can no longer have an effect.
-//! [`Leases::renumber`] maps the counters that only increase. Each part of the state has its `shift` and `renumber` at
-//! the end of its own file.
+//! Clocks and counters only ever increase, so no state would repeat, and a search of all states would never end. But a node
+//! acts only on how long ago something happened, and on which of two counters is higher. So [`Leases::normalized`] shifts all
+//! times to a fixed present and drops what can no longer have an effect, and [`Leases::renumber`] lets the checker replace
+//! the counters by small ones in the same order.
+//!
+//! No daemon runs this code. Each part of the state has its `shift` and `renumber` at the end of its own file, where a new
+//! time or counter has to be added too.
 
 use standin_base::time::{Duration, Instant};
 
@@ -16,16 +20,16 @@ use super::{Leases, Member};
 pub enum Count {
     /// A node's incarnations.
     Life(Member),
-    /// The heartbeats of one incarnation of a node.
+    /// The numbers of a node's heartbeats, in the incarnation that the second field names.
     Heartbeat(Member, u64),
-    /// A node's assignments and expiry queries as the leader.
+    /// The numbers that a node gives to its assignments and expiry queries as the leader.
     Order(Member),
     /// Term numbers. A node increments the last term that it knows, which may not be the latest, so small differences
     /// must be preserved.
     Term,
 }
 
-/// Maps a counter's value to its new one.
+/// Returns the new value of a counter, given its kind and its old value.
 pub(super) type Renumber<'a> = dyn FnMut(Count, u64) -> u64 + 'a;
 
 /// The longest timeout of the leader's rounds and of elections.
@@ -34,6 +38,7 @@ const MEMORY: Duration = Duration::from_secs(1);
 /// Shifts times from `now` to [`Leases::PRESENT`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Shift {
+    /// The node's time before the shift.
     pub(super) now: Instant,
     /// Times further in the past than this are equivalent.
     memory: Duration,
@@ -43,30 +48,34 @@ pub(super) struct Shift {
 
 impl Shift {
     /// Shifts the time of a past or future event.
-    pub(super) fn moment(&self, at: &mut Instant) {
-        self.moment_within(self.memory, at);
+    pub(super) fn moment(&self, time: &mut Instant) {
+        self.moment_within(self.memory, time);
     }
 
     /// Shifts a time, treating all times more than `memory` ago as equal.
-    pub(super) fn moment_within(&self, memory: Duration, at: &mut Instant) {
-        if *at != Instant::NEVER {
-            let past = self.now.since(*at).min(memory);
-            *at = Instant(Leases::PRESENT.0 - past.0) + at.since(self.now);
+    pub(super) fn moment_within(&self, memory: Duration, time: &mut Instant) {
+        if *time == Instant::NEVER {
+            return;
         }
+
+        // `since` saturates, so at most one of these is not zero.
+        let ago = self.now.since(*time).min(memory);
+        let ahead = time.since(self.now);
+        *time = Instant(Leases::PRESENT.0 - ago.0) + ahead;
     }
 
-    /// Shifts an expiry time. All that have passed are equal.
-    pub(super) fn deadline(&self, at: &mut Instant) {
-        if *at <= self.now {
-            *at = Instant::START;
+    /// Shifts a deadline, treating all that have passed as equal.
+    pub(super) fn deadline(&self, deadline: &mut Instant) {
+        if *deadline <= self.now {
+            *deadline = Instant::START;
         } else {
-            self.moment(at);
+            self.moment(deadline);
         }
     }
 
-    /// Whether `at` is less than `span` ago.
-    pub(super) fn is_within(&self, span: Duration, at: Instant) -> bool {
-        self.now.since(at) < span
+    /// Whether `time`, which has not been shifted yet, is less than `span` ago.
+    pub(super) fn is_within(&self, span: Duration, time: Instant) -> bool {
+        self.now.since(time) < span
     }
 }
 
@@ -83,6 +92,7 @@ impl Leases {
     pub fn normalized(&self, now: Instant) -> Self {
         let memory = with_drift(self.longest_grant().max(MEMORY));
         let shift = Shift { now, memory, lease: self.timing.lease };
+
         let mut node = self.clone();
         node.election.shift(&shift, self.heartbeats.sent_at());
         node.heartbeats.shift(&shift);
@@ -94,79 +104,86 @@ impl Leases {
         node.peers.shift(&shift);
         node.pair.shift(&shift);
         node.holdings.shift(&shift);
+
         node.external.normalize();
         node.offers_changed = 0;
         node
     }
 
-    /// Maps every counter in this state. `new` must preserve zero and the order within each kind.
-    pub fn renumber(&mut self, new: &mut dyn FnMut(Count, u64) -> u64) {
+    /// Replaces every counter in this state by what `map` returns for its kind and value. `map` must preserve zero, and the
+    /// order within each kind.
+    pub fn renumber(&mut self, map: &mut dyn FnMut(Count, u64) -> u64) {
         let me = self.me;
-        let heartbeats = Count::Heartbeat(me, self.incarnation);
-        self.heartbeats.renumber(heartbeats, new);
-        self.lease.renumber(heartbeats, new);
-        self.sequence = new(Count::Order(me), self.sequence);
-        self.incarnation = new(Count::Life(me), self.incarnation);
-        self.holdings.renumber(self.term().leader, new);
-        self.election.renumber(me, new);
-        self.external.renumber(new);
-        self.peers.renumber(new);
-        self.grants.renumber(new);
+
+        // The kind of a heartbeat's number names the old incarnation, so the incarnation is replaced afterwards.
+        let own_heartbeats = Count::Heartbeat(me, self.incarnation);
+        self.heartbeats.renumber(own_heartbeats, map);
+        self.lease.renumber(own_heartbeats, map);
+        self.sequence = map(Count::Order(me), self.sequence);
+        self.incarnation = map(Count::Life(me), self.incarnation);
+
+        self.holdings.renumber(self.term().leader, map);
+        self.election.renumber(me, map);
+        self.external.renumber(map);
+        self.peers.renumber(map);
+        self.grants.renumber(map);
     }
 }
 
 impl Message {
-    /// Maps every counter in a message in flight, as [`Leases::renumber`] does.
-    pub fn renumber(&mut self, from: Member, to: Member, new: &mut dyn FnMut(Count, u64) -> u64) {
+    /// Replaces every counter in a message that is on its way from `from` to `to`, as [`Leases::renumber`] does in a node.
+    pub fn renumber(&mut self, from: Member, to: Member, map: &mut dyn FnMut(Count, u64) -> u64) {
+        // Here too, each heartbeat's number is replaced before the incarnation that it belongs to.
         match self {
             Self::Heartbeat { number, term, report, .. } => {
-                *number = new(Count::Heartbeat(from, report.life), *number);
-                report.renumber(from, term.leader, new);
-                term.renumber(new);
+                *number = map(Count::Heartbeat(from, report.life), *number);
+                report.renumber(from, term.leader, map);
+                term.renumber(map);
             }
-            Self::Answer { number, life, term, .. } => {
-                *number = new(Count::Heartbeat(to, *life), *number);
-                *life = new(Count::Life(to), *life);
-                term.renumber(new);
+            Self::Answer { number, life: incarnation, term, .. } => {
+                *number = map(Count::Heartbeat(to, *incarnation), *number);
+                *incarnation = map(Count::Life(to), *incarnation);
+                term.renumber(map);
             }
-            Self::Over { life } => *life = new(Count::Life(to), *life),
+            Self::Over { life: incarnation } => *incarnation = map(Count::Life(to), *incarnation),
             Self::HasEnded { number, term, .. } | Self::Ended { number, term, .. } => {
-                *number = new(Count::Order(term.leader), *number);
-                term.renumber(new);
+                *number = map(Count::Order(term.leader), *number);
+                term.renumber(map);
             }
-            Self::Candidate { term, .. } | Self::Resigned { term, .. } => term.renumber(new),
+            Self::Candidate { term, .. } | Self::Resigned { term, .. } => term.renumber(map),
             Self::Vote { term, report, .. } => {
-                report.renumber(from, term.leader, new);
-                term.renumber(new);
+                report.renumber(from, term.leader, map);
+                term.renumber(map);
             }
-            Self::Gone { of, life, term } => {
-                *life = new(Count::Life(*of), *life);
-                term.renumber(new);
+            Self::Gone { of: node, life: incarnation, term } => {
+                *incarnation = map(Count::Life(*node), *incarnation);
+                term.renumber(map);
             }
-            Self::Kept { made } => made.term.renumber(new),
-            Self::Nodes { list, .. } => list.made.term.renumber(new),
+            Self::Kept { made: version } => version.term.renumber(map),
+            Self::Nodes { list, .. } => list.made.term.renumber(map),
             Self::ServedElsewhere { .. } => {}
-            Self::Order { term, life, answers, number, .. } => {
-                *answers = new(Count::Heartbeat(to, *life), *answers);
-                *life = new(Count::Life(to), *life);
-                *number = new(Count::Order(term.leader), *number);
-                term.renumber(new);
+            Self::Order { term, life: incarnation, answers: granted_heartbeat, number, .. } => {
+                *granted_heartbeat = map(Count::Heartbeat(to, *incarnation), *granted_heartbeat);
+                *incarnation = map(Count::Life(to), *incarnation);
+                *number = map(Count::Order(term.leader), *number);
+                term.renumber(map);
             }
         }
     }
 }
 
 impl Term {
-    pub(super) fn renumber(&mut self, new: &mut Renumber<'_>) {
-        self.number = new(Count::Term, self.number);
-        self.life = new(Count::Life(self.leader), self.life);
+    /// Replaces the term's number and its leader's incarnation.
+    pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
+        self.number = map(Count::Term, self.number);
+        self.life = map(Count::Life(self.leader), self.life);
     }
 }
 
 impl Report {
-    /// Maps the counters in the report that `from` sent while `leader` led.
-    pub(super) fn renumber(&mut self, from: Member, leader: Member, new: &mut Renumber<'_>) {
-        self.life = new(Count::Life(from), self.life);
-        self.order = new(Count::Order(leader), self.order);
+    /// Replaces the counters in the report that `from` sent while `leader` led.
+    pub(super) fn renumber(&mut self, from: Member, leader: Member, map: &mut Renumber<'_>) {
+        self.life = map(Count::Life(from), self.life);
+        self.order = map(Count::Order(leader), self.order);
     }
 }
