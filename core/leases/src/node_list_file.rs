@@ -1,25 +1,30 @@
-//! The node list as a node stores it on disk: its version, then one line for each node.
+//! The node list as a node stores it on disk: a header line, then one row for each node.
 //!
 //! ```text
 //! made 3 0 17 1 cluster 12 905 promised 4 1 22 0 sum 0123456789abcdef
 //! 0 10.0.0.1 votes stays
 //! ```
 //!
-//! A version is a term's number, leader and incarnation, and a count. Format 2 has added the optional `cluster` (the
-//! identity), `promised` (the latest proposal accepted) and `forced` (the size of a majority before a quorum was forced,
-//! and the nodes that have lost their vote, as in `forced 2 0,1`). Format 3 has added `quorum` for two voters: 1 in a pair,
-//! and 2 while they need each other. Format 4 has added `sum`, a checksum of the rest of the file, which must stay the last
-//! field of that line. Readers of an earlier format ignore the rest of the line.
+//! The header has these fields, in this order. Readers of an earlier format ignore the rest of the line.
 //!
-//! A list without a checksum may have lost whole lines. Some such cuts show here, and the
-//! [membership](crate::membership) deals with the others.
+//! | field | since format | values |
+//! |---|---|---|
+//! | `made` | 1 | the list's version: a term's number, leader and incarnation, and a count |
+//! | `cluster` | 2, optional | the cluster's identity |
+//! | `promised` | 2, optional | the version of the latest proposal that the node has accepted |
+//! | `forced` | 2, optional | the majority before a quorum was forced, and the nodes that lost their vote: `forced 2 0,1` |
+//! | `quorum` | 3, for two voters | 1 in a pair, and 2 while they need each other |
+//! | `sum` | 4 | a checksum of the rest of the file; it must stay the last field |
+//!
+//! A file that has lost rows has fewer voters, and its node could take itself for a quorum. So a damaged file is refused.
+//! Without a checksum only some such cuts show here, and the [membership](crate::membership) deals with the others.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::iter::Peekable;
 use core::net::IpAddr;
-use core::str::Split;
+use core::str::{FromStr, Split};
 
 use standin_base::text::{Piece, Problem, lines};
 
@@ -28,53 +33,78 @@ use super::lists::digest;
 use super::message::Term;
 use super::node_list::{Entry, Forced, Identity, ListVersion, NodeList};
 
-/// Precedes the checksum.
+/// Separates the checksum from the other fields of the header.
 const SUM: &str = " sum ";
 
-/// The file of a list.
+/// What an error expects instead of a damaged file.
+const EXPECTED_WHOLE: &str = "a list as it was written";
+
+/// The remaining words of a line.
+type Words<'a> = Peekable<Split<'a, char>>;
+
+/// The text of a list's file, in the latest format.
 #[must_use]
 pub fn write(list: &NodeList) -> String {
-    let version = |ListVersion { term: Term { number, leader, life }, number: lists }| {
-        format!("{number} {} {life} {lists}", leader.0)
-    };
-    let mut text = format!("made {}", version(list.made));
+    let fields = format_fields(list);
+    let rows: String = list.iter().map(|(member, entry)| format_row(member, entry)).collect();
+    let sum = checksum(&fields, &rows);
+    format!("{fields}{SUM}{sum}\n{rows}")
+}
+
+/// The header without its checksum.
+fn format_fields(list: &NodeList) -> String {
+    let mut fields = format!("made {}", format_version(list.made));
     if let Some(Identity { founded, first_list }) = list.identity {
-        text += &format!(" cluster {founded} {first_list}");
+        fields += &format!(" cluster {founded} {first_list}");
     }
     if list.promised != ListVersion::default() {
-        text += &format!(" promised {}", version(list.promised));
+        fields += &format!(" promised {}", format_version(list.promised));
     }
-    if let Some(Forced { lost, majority }) = list.forced.as_ref().filter(|_| list.is_forced()) {
-        let lost: Vec<String> = lost.iter().map(|member| member.0.to_string()).collect();
-        text += &format!(" forced {majority} {}", lost.join(","));
+    if let Some(Forced { lost, majority }) = &list.forced
+        && !lost.is_empty()
+    {
+        let numbers: Vec<String> = lost.iter().map(|member| member.0.to_string()).collect();
+        fields += &format!(" forced {majority} {}", numbers.join(","));
     }
     if let Some(applies) = list.two_node_rule {
-        text += if applies { " quorum 1" } else { " quorum 2" };
+        fields += if applies { " quorum 1" } else { " quorum 2" };
     }
-
-    let mut rows = String::new();
-    for (member, Entry { address, votes, stays }) in list.iter() {
-        let votes = if *votes { " votes" } else { "" };
-        let stays = if *stays { " stays" } else { "" };
-        rows += &format!("{} {address}{votes}{stays}\n", member.0);
-    }
-    format!("{text}{SUM}{}\n{rows}", checksum(&text, &rows))
+    fields
 }
 
-/// A file as format 3 has it.
+fn format_version(version: ListVersion) -> String {
+    let term = version.term;
+    format!("{} {} {} {}", term.number, term.leader.0, term.life, version.number)
+}
+
+fn format_row(member: Member, entry: &Entry) -> String {
+    let votes = if entry.votes { " votes" } else { "" };
+    let stays = if entry.stays { " stays" } else { "" };
+    format!("{} {}{votes}{stays}\n", member.0, entry.address)
+}
+
+/// The checksum of the header's other `fields`, and of the `rows` after the header.
+fn checksum(fields: &str, rows: &str) -> String {
+    let covered = format!("{fields}\n{rows}");
+    format!("{:016x}", digest(covered.as_bytes()))
+}
+
+/// The text of a file without its checksum, as a release with format 3 would have written it.
 #[must_use]
 pub fn without_checksum(text: &str) -> String {
-    let Some((fields, rest)) = text.split_once(SUM) else { return text.into() };
-    format!("{fields}{}", rest.trim_start_matches(|digit: char| digit.is_ascii_hexdigit()))
+    let Some((fields, from_sum)) = text.split_once(SUM) else { return text.into() };
+    let after_sum = from_sum.trim_start_matches(|digit: char| digit.is_ascii_hexdigit());
+    format!("{fields}{after_sum}")
 }
 
-/// Reads the list that a host has stored, given the `nodes` of its configuration.
+/// Reads the list that a host has stored. The `configured` nodes help to notice a cut in a file without a checksum.
 ///
 /// # Errors
 /// Where and how the file is damaged, with the remedy.
 pub fn open(file: &[u8], configured: &[IpAddr]) -> Result<NodeList, String> {
     read(&String::from_utf8_lossy(file), configured).map_err(|Problem { line, what, .. }| {
-        // Another node's file has that node's promises, and may name it under a list that this one has left.
+        // The remedy is not to copy another node's file. That has the other node's promises, and may name it under a list
+        // that this node has left.
         format!(
             "the stored node list (/var/lib/standin/nodes) is damaged in line {line}: {what}. Make sure that `nodes` in \
              standin.toml is the same as on the other hosts, run `rm /var/lib/standin/nodes` as root, and restart the daemon. It \
@@ -83,10 +113,11 @@ pub fn open(file: &[u8], configured: &[IpAddr]) -> Result<NodeList, String> {
     })
 }
 
-/// Reads what [`write()`] has written, in any format.
+/// Reads what [`write()`] has written, in any format. Unlike [`open`], it does not mark a list without a
+/// checksum as possibly cut.
 ///
 /// # Errors
-/// The first line that it has not.
+/// The first line that is damaged.
 pub fn parse(text: &str) -> Result<NodeList, Problem> {
     let mut list = read(text, &[])?;
     list.lacks_checksum = false;
@@ -94,56 +125,83 @@ pub fn parse(text: &str) -> Result<NodeList, Problem> {
 }
 
 fn read(text: &str, configured: &[IpAddr]) -> Result<NodeList, Problem> {
-    let first = lines(text).next().unwrap_or(Piece::START);
-    let last = lines(text).last().unwrap_or(Piece::START);
-    let cut_short = || last.problem("the file is cut short there", "a list as it was written");
+    // Every format ends each line with a newline.
     if !text.ends_with('\n') {
-        return Err(cut_short());
+        return Err(cut_short(text));
     }
-    let (header, rows) = text.split_once('\n').unwrap_or_default();
 
-    let (fields, lacks_checksum) = match header.rsplit_once(SUM) {
-        Some((fields, sum)) if sum == checksum(fields, rows) => (fields, false),
-        Some(_) => {
-            let what = "its checksum shows that the file was cut short or changed";
-            return Err(first.problem(what, "a list as it was written"));
+    let mut list = read_header(text)?;
+    for row in lines(text).skip(1) {
+        let added = parse_row(row.text).and_then(|row| list.add(row.member, row.entry));
+        if added.is_none() {
+            return Err(
+                row.problem("this is no node, or one that is there already", "0 10.0.0.1 votes stays")
+            );
         }
-        None => (first.text, true),
-    };
-
-    let bad_header = || first.problem("this does not say who made the list", "made 3 0 17 1");
-    let mut words = fields.split(' ').peekable();
-    let mut list = parse_header(&mut words).ok_or_else(bad_header)?;
-    // Only a later format appends fields, and it has a checksum. These are the remains of a damaged one.
-    if lacks_checksum && words.next().is_some() {
-        return Err(bad_header());
     }
 
-    list.lacks_checksum = lacks_checksum;
-    add_nodes(&mut list, lines(text).skip(1))?;
     if list.voters().next().is_none() {
-        return Err(first.problem("no node has a vote", "a list as it was written"));
+        return Err(first_line(text).problem("no node has a vote", EXPECTED_WHOLE));
     }
-    if lacks_checksum && (lacks_named_nodes(&list) || is_part_of_first_list(&list, configured)) {
-        return Err(cut_short());
+    if list.lacks_checksum && (lacks_named_nodes(&list) || is_part_of_first_list(&list, configured)) {
+        return Err(cut_short(text));
     }
     Ok(list)
 }
 
-/// The checksum of the first line's other `fields`, and of the `rows` after that line.
-fn checksum(fields: &str, rows: &str) -> String {
-    format!("{:016x}", digest(format!("{fields}\n{rows}").as_bytes()))
+/// Verifies the checksum of a file, if it has one, and reads its header into a list without nodes.
+fn read_header(text: &str) -> Result<NodeList, Problem> {
+    let first_line = first_line(text);
+    let (header, rows) = text.split_once('\n').unwrap_or_default();
+
+    let mut fields = first_line.text;
+    let mut lacks_checksum = true;
+    if let Some((covered_fields, sum)) = header.rsplit_once(SUM) {
+        if sum != checksum(covered_fields, rows) {
+            let what = "its checksum shows that the file was cut short or changed";
+            return Err(first_line.problem(what, EXPECTED_WHOLE));
+        }
+        fields = covered_fields;
+        lacks_checksum = false;
+    }
+
+    let mut words = fields.split(' ').peekable();
+    let Some(mut list) = parse_fields(&mut words) else { return Err(bad_header(text)) };
+
+    // Only a later format appends fields, and it has a checksum. Without one, further words are the remains of a damaged sum.
+    if lacks_checksum && words.peek().is_some() {
+        return Err(bad_header(text));
+    }
+    list.lacks_checksum = lacks_checksum;
+    Ok(list)
 }
 
-/// Whether the first line speaks of nodes that no later line has: two voters, or those that have lost their vote.
+fn first_line(text: &str) -> Piece<'_> {
+    lines(text).next().unwrap_or(Piece::START)
+}
+
+fn bad_header(text: &str) -> Problem {
+    first_line(text).problem("this does not say who made the list", "made 3 0 17 1")
+}
+
+fn cut_short(text: &str) -> Problem {
+    let last_line = lines(text).last().unwrap_or(Piece::START);
+    last_line.problem("the file is cut short there", EXPECTED_WHOLE)
+}
+
+/// Whether the header speaks of nodes that no row has: of two voters, or of nodes that have lost their vote.
 fn lacks_named_nodes(list: &NodeList) -> bool {
     let lacks_voter = list.two_node_rule.is_some() && list.voters().count() < 2;
-    lacks_voter || list.lost().any(|member| list.get(member).is_none())
+    let lacks_lost_node = list.lost().any(|member| list.get(member).is_none());
+    lacks_voter || lacks_lost_node
 }
 
-/// Whether the list becomes its cluster's first, whose name the identity has, if the missing configured nodes are appended.
+/// Whether the list is the beginning of its cluster's first list.
+///
+/// The identity has the name of that first list. If appending the missing configured nodes leads to that name, they were cut off.
 fn is_part_of_first_list(list: &NodeList, configured: &[IpAddr]) -> bool {
     let Some(identity) = list.identity else { return false };
+
     let mut longer = list.clone();
     for &address in configured.iter().filter(|address| list.find(**address).is_none()) {
         let member = longer.admit(address);
@@ -155,60 +213,78 @@ fn is_part_of_first_list(list: &NodeList, configured: &[IpAddr]) -> bool {
     false
 }
 
-fn add_nodes<'a>(list: &mut NodeList, rows: impl Iterator<Item = Piece<'a>>) -> Result<(), Problem> {
-    for row in rows {
-        let node = || {
-            let mut words = row.text.split(' ');
-            let member = Member(number(words.next())?.try_into().ok()?);
-            let mut entry = Entry { address: words.next()?.parse().ok()?, votes: false, stays: false };
-            for word in words {
-                match word {
-                    "votes" => entry.votes = true,
-                    "stays" => entry.stays = true,
-                    _ => return None,
-                }
-            }
-            Some((member, entry))
-        };
-        let added = node().and_then(|(member, entry)| list.add(member, entry));
-        added.ok_or_else(|| {
-            row.problem("this is no node, or one that is there already", "0 10.0.0.1 votes stays")
-        })?;
+/// Parses the header's fields into a list without nodes. Words that a later format has appended stay in `words`.
+fn parse_fields(words: &mut Words<'_>) -> Option<NodeList> {
+    if !take_keyword(words, "made") {
+        return None;
     }
-    Ok(())
-}
-
-/// A list without nodes. It leaves the words that a later format has appended.
-fn parse_header(words: &mut Peekable<Split<'_, char>>) -> Option<NodeList> {
-    words.next_if_eq(&"made")?;
     let mut list = NodeList::default();
-    list.made = version(words)?;
-    if words.next_if_eq(&"cluster").is_some() {
-        list.identity = Some(Identity { founded: number(words.next())?, first_list: number(words.next())? });
+    list.made = parse_version(words)?;
+
+    if take_keyword(words, "cluster") {
+        list.identity = Some(Identity { founded: parse_word(words)?, first_list: parse_word(words)? });
     }
-    if words.next_if_eq(&"promised").is_some() {
-        list.promised = version(words)?;
+    if take_keyword(words, "promised") {
+        list.promised = parse_version(words)?;
     }
-    if words.next_if_eq(&"forced").is_some() {
-        let majority = words.next()?.parse().ok()?;
-        let lost =
-            words.next()?.split(',').map(|word| word.parse().ok().map(Member)).collect::<Option<_>>()?;
-        list.forced = Some(Forced { lost, majority });
+    if take_keyword(words, "forced") {
+        list.forced = Some(parse_forced(words)?);
     }
-    if words.next_if_eq(&"quorum").is_some() {
-        list.two_node_rule = Some(number(words.next()).filter(|quorum| matches!(quorum, 1 | 2))? == 1);
+    if take_keyword(words, "quorum") {
+        let quorum: u64 = parse_word(words)?;
+        if !matches!(quorum, 1 | 2) {
+            return None;
+        }
+        list.two_node_rule = Some(quorum == 1);
     }
     Some(list)
 }
 
-fn version<'a>(words: &mut impl Iterator<Item = &'a str>) -> Option<ListVersion> {
-    let mut next = || number(words.next());
-    let term = Term { number: next()?, leader: Member(next()?.try_into().ok()?), life: next()? };
-    Some(ListVersion { term, number: next()?.try_into().ok()? })
+fn parse_version(words: &mut Words<'_>) -> Option<ListVersion> {
+    let number = parse_word(words)?;
+    let leader = Member(parse_word(words)?);
+    let incarnation = parse_word(words)?;
+    let term = Term { number, leader, life: incarnation };
+    Some(ListVersion { term, number: parse_word(words)? })
 }
 
-fn number(word: Option<&str>) -> Option<u64> {
-    word?.parse().ok()
+fn parse_forced(words: &mut Words<'_>) -> Option<Forced> {
+    let majority = parse_word(words)?;
+    let numbers = words.next()?.split(',');
+    let lost = numbers.map(|number| number.parse().ok().map(Member)).collect::<Option<_>>()?;
+    Some(Forced { lost, majority })
+}
+
+/// A line after the header.
+struct Row {
+    member: Member,
+    entry: Entry,
+}
+
+fn parse_row(line: &str) -> Option<Row> {
+    let mut words = line.split(' ').peekable();
+    let member = Member(parse_word(&mut words)?);
+    let address = parse_word(&mut words)?;
+
+    let mut entry = Entry { address, votes: false, stays: false };
+    for flag in words {
+        match flag {
+            "votes" => entry.votes = true,
+            "stays" => entry.stays = true,
+            _ => return None,
+        }
+    }
+    Some(Row { member, entry })
+}
+
+/// Consumes `keyword` if it is the next word, and returns whether it did.
+fn take_keyword(words: &mut Words<'_>, keyword: &str) -> bool {
+    words.next_if(|word| *word == keyword).is_some()
+}
+
+/// Consumes the next word; `None` if there is none, or it is no `T`.
+fn parse_word<T: FromStr>(words: &mut Words<'_>) -> Option<T> {
+    words.next()?.parse().ok()
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Lists of every format, whole and damaged.
+//! Reading and writing files of every format, whole and damaged. Formats 1 to 3 have no checksum.
 
 use proptest::prelude::*;
 
@@ -19,25 +19,58 @@ const RELEASED: [&str; 8] = [
     FIRST_OF_THREE,
 ];
 
+/// Three voters, with a header that has only the version.
 const FORMAT_1: &str =
     "made 3 0 17 1\n0 10.0.0.1 votes stays\n1 10.0.0.2 votes stays\n2 10.0.0.3 votes stays\n";
+
+/// A forced list in format 2, with all of its fields.
 const FORCED: &str = "made 3 0 17 1 cluster 12 905 promised 4 1 22 0 forced 2 1,2\n\
                       0 fd00::1 votes stays\n1 fd00::2 stays\n2 fd00::3 stays\n";
 
-fn addresses(text: &str) -> Vec<IpAddr> {
-    parse(text).expect("a valid list").iter().map(|(_, entry)| entry.address).collect()
+fn parse_valid(text: &str) -> NodeList {
+    parse(text).expect("a valid list")
 }
 
-/// Lists with every field, in format 4.
+/// The addresses of all nodes in a file.
+fn addresses(text: &str) -> Vec<IpAddr> {
+    parse_valid(text).iter().map(|(_, entry)| entry.address).collect()
+}
+
+/// A file as it is written again after it has been read, which is in format 4.
+fn rewritten(text: &str) -> String {
+    write(&parse_valid(text))
+}
+
+/// Files of formats 1 to 3, which together have every field.
+fn without_checksums() -> impl Iterator<Item = &'static str> {
+    RELEASED.into_iter().chain([FORMAT_1, FORCED])
+}
+
+/// The lists of [`without_checksums`], in format 4.
 fn with_checksums() -> impl Iterator<Item = String> {
-    RELEASED.into_iter().chain([FORMAT_1, FORCED]).map(|text| write(&parse(text).expect("a valid list")))
+    without_checksums().map(rewritten)
+}
+
+/// What damage may leave in place of a byte: nothing, the byte twice, the byte with one bit flipped, or a separator.
+fn damaged_forms(byte: u8) -> Vec<Vec<u8>> {
+    let mut forms = Vec::from([Vec::new(), Vec::from([byte, byte])]);
+    for bit in 0..8 {
+        forms.push(Vec::from([byte ^ (1 << bit)]));
+    }
+    for separator in *b"\0\n " {
+        if separator != byte {
+            forms.push(Vec::from([separator]));
+        }
+    }
+    forms
 }
 
 #[test]
 fn a_list_that_is_cut_at_any_byte_is_refused() {
     for text in with_checksums() {
         for length in 0..text.len() {
-            assert!(parse(&text[..length]).is_err(), "{:?}", &text[..length]);
+            let cut = &text[..length];
+            assert!(parse(cut).is_err(), "{cut:?}");
         }
     }
 }
@@ -46,11 +79,9 @@ fn a_list_that_is_cut_at_any_byte_is_refused() {
 fn a_list_with_a_changed_lost_or_repeated_byte_is_refused() {
     for text in with_checksums() {
         let whole = text.as_bytes();
-        for (at, byte) in whole.iter().copied().enumerate() {
-            let flipped = (0..8).map(|bit| Vec::from([byte ^ (1 << bit)]));
-            let others = [&[][..], &[byte, byte], b"\0", b"\n", b" "].map(Vec::from);
-            for replacement in flipped.chain(others).filter(|replacement| *replacement != [byte]) {
-                let damaged = [&whole[..at], &replacement, &whole[at + 1..]].concat();
+        for (position, byte) in whole.iter().enumerate() {
+            for replacement in damaged_forms(*byte) {
+                let damaged = [&whole[..position], &replacement, &whole[position + 1..]].concat();
                 assert!(open(&damaged, &[]).is_err(), "{:?}", String::from_utf8_lossy(&damaged));
             }
         }
@@ -61,61 +92,83 @@ fn a_list_with_a_changed_lost_or_repeated_byte_is_refused() {
 fn a_list_that_has_lost_or_gained_a_line_is_refused() {
     for text in with_checksums() {
         for line in text.split_inclusive('\n') {
-            assert!(parse(&text.replace(line, "")).is_err(), "{line}");
+            let shorter = text.replace(line, "");
+            assert!(parse(&shorter).is_err(), "{shorter}");
         }
-        assert!(parse(&format!("{text}9 10.0.0.9 votes stays\n")).is_err(), "{text}");
+
+        let longer = format!("{text}9 10.0.0.9 votes stays\n");
+        assert!(parse(&longer).is_err(), "{longer}");
     }
 }
 
 #[test]
 fn a_released_list_that_is_cut_at_any_byte_is_refused() {
     for text in RELEASED.into_iter().chain([FORCED]) {
+        let configured = addresses(text);
         for length in 0..text.len() {
-            assert!(open(&text.as_bytes()[..length], &addresses(text)).is_err(), "{:?}", &text[..length]);
+            let cut = &text[..length];
+            assert!(open(cut.as_bytes(), &configured).is_err(), "{cut:?}");
         }
     }
 }
 
-/// The membership deals with those cuts.
+/// Nothing in the file shows such a cut, so the membership has to deal with it.
 #[test]
 fn a_list_in_format_1_opens_only_if_it_is_cut_after_a_node() {
-    let opens = |length: &usize| open(&FORMAT_1.as_bytes()[..*length], &addresses(FORMAT_1)).is_ok();
-    let ends_of_nodes = FORMAT_1.match_indices('\n').skip(1).map(|(at, _)| at + 1);
-    assert!((0..=FORMAT_1.len()).filter(opens).eq(ends_of_nodes));
+    let configured = addresses(FORMAT_1);
+
+    for length in 0..=FORMAT_1.len() {
+        let cut = &FORMAT_1[..length];
+        let ends_after_node = cut.ends_with("stays\n");
+        assert_eq!(open(cut.as_bytes(), &configured).is_ok(), ends_after_node, "{cut:?}");
+    }
 }
 
 #[test]
 fn a_whole_older_list_opens_although_the_configuration_adds_nodes() {
-    for text in RELEASED.into_iter().chain([FORMAT_1, FORCED]) {
-        let configured = [addresses(text), Vec::from([IpAddr::from([10, 9, 9, 9])])].concat();
-        assert!(open(text.as_bytes(), &configured).is_ok_and(|list| list.lacks_checksum), "{text}");
+    for text in without_checksums() {
+        let mut configured = addresses(text);
+        configured.push(IpAddr::from([10, 9, 9, 9]));
+
+        let list = open(text.as_bytes(), &configured).expect(text);
+
+        assert!(list.lacks_checksum, "{text}");
     }
 }
 
 #[test]
 fn format_4_only_extends_the_first_line() {
     for text in RELEASED {
-        assert_eq!(without_checksum(&write(&parse(text).expect("a valid list"))), text);
+        assert_eq!(without_checksum(&rewritten(text)), text);
     }
 }
 
 #[test]
 fn format_4_keeps_its_checksum() {
-    let text = FORMAT_1.replacen('\n', " sum 2a1fa2ddc7f62e63\n", 1);
-    assert_eq!(write(&parse(FORMAT_1).expect("a valid list")), text);
+    let expected = FORMAT_1.replacen('\n', " sum 2a1fa2ddc7f62e63\n", 1);
+
+    assert_eq!(rewritten(FORMAT_1), expected);
 }
 
 #[test]
 fn a_later_format_may_add_fields_before_the_checksum() {
-    let (fields, rows) = FORMAT_1.split_once('\n').expect("a first line");
-    let fields = format!("{fields} colour 7");
-    assert_eq!(parse(&format!("{fields}{SUM}{}\n{rows}", checksum(&fields, rows))), parse(FORMAT_1));
+    let (known_fields, rows) = FORMAT_1.split_once('\n').expect("a first line");
+    let fields = format!("{known_fields} colour 7");
+    let text = format!("{fields}{SUM}{}\n{rows}", checksum(&fields, rows));
+
+    assert_eq!(parse(&text), parse(FORMAT_1));
+}
+
+#[test]
+fn a_version_is_a_term_and_a_count() {
+    let list = parse_valid("made 1 2 3 4\n0 10.0.0.1 votes stays\n");
+
+    let term = Term { number: 1, leader: Member(2), life: 3 };
+    assert_eq!(list.made, ListVersion { term, number: 4 });
 }
 
 #[test]
 fn a_damaged_list_is_refused_with_its_line() {
-    let read = |text: &str| parse(text).map_err(|problem| problem.line);
-    assert_eq!(read("made 1 2 3 4\n0 10.0.0.1 votes stays\n").map(|list| list.made.number), Ok(4));
     for (text, line) in [
         ("", 1),
         ("made 1 2 3\n0 10.0.0.1 votes\n", 1),
@@ -128,22 +181,33 @@ fn a_damaged_list_is_refused_with_its_line() {
         ("made 1 2 3 4\n0 10.0.0.1 votes\n1 10.0.0.1 votes\n", 3),
         ("made 1 2 3 4\n0 10.0.0.1 vot", 2),
     ] {
-        assert_eq!(read(text), Err(line), "{text}");
+        let problem = parse(text).expect_err(text);
+        assert_eq!(problem.line, line, "{text}");
     }
 }
 
 #[test]
 fn format_2_only_extends_the_first_line_and_keeps_the_name_of_a_list() {
-    let nodes = "0 10.0.0.1 votes stays\n1 10.0.0.2 stays\n2 10.0.0.3 stays\n";
-    let texts = ["made 3 0 17 1", "made 3 0 17 1 cluster 12 905 promised 4 1 22 0 forced 2 1,2"];
-    let [old, new] = texts.map(|first| {
-        let text = format!("{first}\n{nodes}");
-        let list = parse(&text).expect("a valid list");
-        assert_eq!(without_checksum(&write(&list)), text);
-        list
-    });
-    assert_eq!((old.identity, old.name()), (None, new.name()));
-    assert_eq!((new.identity.map(|identity| identity.founded), new.promised.term.life), (Some(12), 22));
+    let rows = "0 10.0.0.1 votes stays\n1 10.0.0.2 stays\n2 10.0.0.3 stays\n";
+    let format_1 = format!("made 3 0 17 1\n{rows}");
+    let format_2 = format!("made 3 0 17 1 cluster 12 905 promised 4 1 22 0 forced 2 1,2\n{rows}");
+
+    assert_eq!(without_checksum(&rewritten(&format_1)), format_1);
+    assert_eq!(without_checksum(&rewritten(&format_2)), format_2);
+    assert_eq!(parse_valid(&format_1).name(), parse_valid(&format_2).name());
+}
+
+#[test]
+fn format_1_has_no_identity() {
+    assert_eq!(parse_valid(FORMAT_1).identity, None);
+}
+
+#[test]
+fn format_2_has_the_identity_and_the_promise() {
+    let list = parse_valid(FORCED);
+
+    assert_eq!(list.identity, Some(Identity { founded: 12, first_list: 905 }));
+    assert_eq!(list.promised.term, Term { number: 4, leader: Member(1), life: 22 });
 }
 
 #[test]
@@ -156,20 +220,26 @@ fn two_voters_are_a_pair_if_the_list_says_so_or_is_complete_and_of_an_earlier_fo
     ] {
         let text =
             format!("made 3 0 17 1{quorum}\n0 10.0.0.1 votes stays\n1 10.0.0.2 votes stays\n{joining}");
-        let list = parse(&text).expect("a valid list");
-        assert_eq!((list.is_pair(), without_checksum(&write(&list))), (is_pair, text));
+
+        assert_eq!(parse_valid(&text).is_pair(), is_pair, "{text}");
+        assert_eq!(without_checksum(&rewritten(&text)), text);
     }
 }
 
 proptest! {
     #[test]
-    fn what_is_written_is_read(last in proptest::collection::btree_set(any::<u8>(), 1..9), life in any::<u64>()) {
-        let nodes: Vec<_> = last.iter().map(|last| [10, 0, 0, *last].into()).collect();
+    fn what_is_written_is_read(
+        hosts in proptest::collection::btree_set(any::<u8>(), 1..9),
+        incarnation in any::<u64>(),
+    ) {
+        let nodes: Vec<IpAddr> = hosts.iter().map(|host| [10, 0, 0, *host].into()).collect();
         let mut list = NodeList::from_config(&nodes);
-        list.made.term.life = life;
+        list.made.term.life = incarnation;
+
         prop_assert_eq!(parse(&write(&list)).ok(), Some(list));
     }
 
+    /// Either result is fine: the parser must only not panic.
     #[test]
     fn any_text_is_read_or_refused(text in "(made [0-9 ]{0,9}|[0-9. a-z\n]){0,20}") {
         let _ = parse(&text);
