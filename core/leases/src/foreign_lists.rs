@@ -1,5 +1,8 @@
-//! Nodes whose voter list differs from this node's, because their configuration does. Their majority and ours may be
-//! disjoint, so a node without a lease defers while they serve, and warns the nodes that share its list.
+//! Contact with nodes that use a *foreign list*: other voters than this node's, because their configuration differs.
+//!
+//! Their majority and this node's may be disjoint, so leases cannot keep the two sides from serving the same address. These
+//! rules do, as soon as the sides hear each other. A node *defers* by keeping a silence in which it neither grants nor
+//! votes. A *warning* is [`Message::ServedElsewhere`]. It is *first-hand* if its sender's own cluster serves.
 //!
 //! `voters.rs` and `membership/rivals.rs` implement parts of these rules.
 //!
@@ -23,7 +26,7 @@ use alloc::vec::Vec;
 
 use standin_base::time::Instant;
 
-use super::message::Message;
+use super::message::{Message, Report};
 use super::timing::{EXTERNAL_GRANT, with_drift};
 use super::{Effect, Leases, Member, Plant};
 
@@ -31,48 +34,43 @@ impl Leases {
     /// Handles a message from a node with a foreign voter list, and returns the reply.
     ///
     /// `from` is the sender's number in this node's list, if it has one. If both nodes hold the same address, after a
-    /// simultaneous start or a healed partition, one must yield: `wins` is the caller's tie-break between the lists.
+    /// simultaneous start or a healed partition, one must yield: `prevails` is whether the caller ranks this node's list
+    /// above the sender's.
     pub fn handle_foreign(
         &mut self,
         now: Instant,
         (from, message): (Option<Member>, &Message),
-        wins: bool,
+        prevails: bool,
         out: &mut Vec<Effect>,
     ) -> Option<Message> {
+        // As for any message, an expired lease ends first.
         self.poll_lease(now, out);
-        let sender_serves = match message {
-            Message::Heartbeat { asks, number, report, .. } => {
-                let stale = from.is_some_and(|from| self.grants.is_superseded(from, (report.life, *number)));
+
+        match message {
+            Message::Heartbeat { asks: requested, number, report, .. } => {
+                let is_stale =
+                    from.is_some_and(|from| self.grants.is_superseded(from, (report.life, *number)));
                 // Addresses that an external mechanism has placed are not held under a lease.
-                if stale || *asks >= EXTERNAL_GRANT {
+                let is_external = *requested >= EXTERNAL_GRANT;
+                if is_stale || is_external {
                     return None;
                 }
-                // The two shared a list a moment ago, and will again after a round trip. Then permits decide.
-                let is_switching = self.needs_permits()
-                    && report.hears.contains(self.me)
-                    && from.is_some_and(|from| self.grants.covers(now, from, report.life));
-                if self.lease.is_held()
-                    && !self.external.is_active()
-                    && !is_switching
-                    && self.holdings.overlaps(&report.lists().holds)
-                {
-                    if wins {
-                        return Some(Message::Over { life: report.life });
-                    }
+                self.handle_foreign_heartbeat(now, from, report, prevails, out)
+            }
+            Message::Over { life: incarnation } => {
+                // Rule 3: the other node has found an address on both, and has decided against this one.
+                let is_for_own_lease = *incarnation == self.incarnation && self.lease.is_held();
+                if is_for_own_lease && !prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
                     self.yield_to_foreign_list(now, out);
                 }
-                // The sender may omit its lists for a node that is not one of its voters.
-                report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty())
+                None
             }
-            Message::Over { life } => {
-                let obeys = !wins && !self.plants.has(Plant::RivalIgnoresTheVerdict);
-                if *life == self.incarnation && self.lease.is_held() && obeys {
-                    self.yield_to_foreign_list(now, out);
-                }
-                return None;
+            Message::ServedElsewhere { by_sender: true } => {
+                self.defer_first_hand(now);
+                None
             }
-            Message::ServedElsewhere { by_sender } => *by_sender,
-            Message::Answer { .. }
+            Message::ServedElsewhere { by_sender: false }
+            | Message::Answer { .. }
             | Message::HasEnded { .. }
             | Message::Ended { .. }
             | Message::Gone { .. }
@@ -81,31 +79,76 @@ impl Leases {
             | Message::Resigned { .. }
             | Message::Order { .. }
             | Message::Nodes { .. }
-            | Message::Kept { .. } => false,
+            | Message::Kept { .. } => None,
+        }
+    }
+
+    /// Handles a current heartbeat under a foreign list, and returns the reply: a revocation, a warning, or none.
+    fn handle_foreign_heartbeat(
+        &mut self,
+        now: Instant,
+        from: Option<Member>,
+        report: &Report,
+        prevails: bool,
+        out: &mut Vec<Effect>,
+    ) -> Option<Message> {
+        // Rule 3: if both nodes hold an address, one of them releases everything.
+        let is_conflict = self.serves_under_lease()
+            && !self.is_switching_lists(now, from, report)
+            && self.holdings.overlaps(&report.lists().holds);
+        if is_conflict {
+            if prevails {
+                return Some(Message::Over { life: report.life });
+            }
+            self.yield_to_foreign_list(now, out);
+        }
+
+        // Rule 2: the side that does not serve yet waits for the side that does.
+        let sender_serves = match &report.lists {
+            Some(lists) => !lists.holds.is_empty(),
+            // The sender may omit its lists for a node that is not one of its voters.
+            None => report.leased,
         };
         if sender_serves {
-            self.defer_to_foreign_list(now, true);
+            self.defer_first_hand(now);
         }
-        let is_heartbeat = matches!(message, Message::Heartbeat { .. });
-        let established = self.lease.is_held() && !self.external.is_active() && !self.is_quarantined(now);
-        (is_heartbeat && established).then_some(Message::ServedElsewhere { by_sender: true })
+
+        let is_established = self.serves_under_lease() && !self.is_quarantined(now);
+        is_established.then_some(Message::ServedElsewhere { by_sender: true })
+    }
+
+    /// Whether this node has a lease, and no [external](super::external) mechanism places its addresses.
+    fn serves_under_lease(&self) -> bool {
+        self.lease.is_held() && !self.external.is_active()
+    }
+
+    /// Whether the sender shared this node's list a moment ago, and will again after a round trip. Meanwhile permits keep
+    /// an address on one of the two, so neither has to yield.
+    fn is_switching_lists(&self, now: Instant, from: Option<Member>, report: &Report) -> bool {
+        self.needs_permits()
+            && report.hears.contains(self.me)
+            && from.is_some_and(|from| self.grants.covers(now, from, report.life))
     }
 
     /// Releases everything, and stays silent as behind a foreign list. The caller repeats this for as long as a node may
     /// serve that this one cannot agree with.
     pub fn stand_back(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.poll_lease(now, out);
+
+        // A node that is still silent and holds nothing has nothing to give up.
         let may_serve = !self.is_quarantined(now) || !self.lists().holds.is_empty();
         if self.lease.is_held() && may_serve {
             self.yield_to_foreign_list(now, out);
         }
-        self.defer_to_foreign_list(now, true);
+        self.defer_first_hand(now);
     }
 
     /// Begins the start-up silence again, if it still lasts.
     pub fn prolong_silence(&mut self, now: Instant) {
         if self.quarantine.is_starting(now, &self.timing) {
-            self.quarantine.defer(now, &self.timing, false);
+            // This node has not seen a foreign list serve, so it has no warning to pass on.
+            let first_hand = false;
+            self.quarantine.defer(now, &self.timing, first_hand);
         }
     }
 
@@ -122,15 +165,24 @@ impl Leases {
         }
     }
 
-    /// Extends the silence, unless this node is an established lease holder: then it is the others that defer.
+    /// Extends the silence, because nodes with a foreign list are serving. `first_hand` is false if a node with this node's
+    /// list has only passed that on.
     pub(super) fn defer_to_foreign_list(&mut self, now: Instant, first_hand: bool) {
-        if self.external.is_active() || self.lease.is_held() && !self.is_quarantined(now) {
+        // An established lease holder does not defer: the other side does, or rule 3 decides.
+        let is_established = self.lease.is_held() && !self.is_quarantined(now);
+        if is_established || self.external.is_active() {
             return;
         }
         self.quarantine.defer(now, &self.timing, first_hand);
     }
 
-    /// Releases everything and starts over.
+    /// Extends the silence, because this node itself has learnt that nodes with a foreign list are serving.
+    fn defer_first_hand(&mut self, now: Instant) {
+        let first_hand = true;
+        self.defer_to_foreign_list(now, first_hand);
+    }
+
+    /// Releases all addresses, starts a new incarnation, and begins the start-up silence again.
     fn yield_to_foreign_list(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.resign(out);
         self.start_incarnation(out);
