@@ -1,11 +1,23 @@
 //! Adding and removing nodes while the cluster serves.
 //!
 //! Every heartbeat carries a digest of the nodes that its sender's configuration names. Once a majority agrees, the
-//! leader moves there through lists that each change at most one vote. A node that starts uses the
-//! committed list that it has stored, whatever its configuration says.
+//! leader moves towards those nodes through [lists](NodeList) that each change at most one vote. A node that starts
+//! uses the committed list that it has stored, whatever its configuration says.
 //!
-//! No two lists with disjoint majorities can be in use, by the argument of Schultz et al. (*Design and Analysis of a
-//! Logless Dynamic Reconfiguration Protocol*, 2021):
+//! # Terms
+//!
+//! - A *proposal* is a list that the leader wants to use next. It is *committed* once enough nodes have acknowledged it.
+//! - A node's *promise* is the version of the latest proposal that it has accepted.
+//! - The *name* of a list is its digest. Every message carries the name of the list that its sender uses.
+//! - A node is *blank* while it has no committed list, and uses the nodes of its configuration instead.
+//! - A node is *active* while it has a lease and its start-up silence is over.
+//! - A *pair* is two voters under the two-node rule: either of them is a quorum.
+//!
+//! # Why a change cannot cause split brain
+//!
+//! Leases keep an address on one host only if any two majorities share a voter. No two lists with disjoint majorities
+//! can be in use, by the argument of Schultz et al. (*Design and Analysis of a Logless Dynamic Reconfiguration
+//! Protocol*, 2021):
 //!
 //! - A list is committed by majorities of both the old and the new voters.
 //! - A node acknowledges a proposal only if it uses the proposer's list, and has stored that list together with the
@@ -14,6 +26,9 @@
 //! - The two-node rule lowers the quorum, so it begins with a list of its own.
 //!
 //! A proposal itself is never stored, so a restart cannot activate it. Only an operator can override all this (`force`).
+//!
+//! This file has the state, the two entry points [`Membership::receive`] and [`Membership::poll`], and a follower's
+//! part in a change. The leader's part is in `changes`, and the rules for pairs are in `two_nodes`.
 
 mod activation;
 mod adoption;
@@ -30,6 +45,7 @@ mod two_nodes;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::mem;
 use core::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
@@ -39,6 +55,8 @@ use self::adoption::Adoption;
 use self::changes::Proposal;
 pub use self::force::Refusal;
 use self::founding::Founding;
+use self::heartbeats::{Peer, Sequence};
+use self::other_lists::ReceivedList;
 use self::storage::Storage;
 use self::two_nodes::is_in_pair;
 use super::lists::digest;
@@ -60,41 +78,43 @@ const MISMATCH_GRACE: Duration = Duration::from_secs(3);
 pub struct Membership {
     /// This node's address.
     me: IpAddr,
-    /// The committed list, and its name.
+    /// The list that this node uses: the committed one, or the configured nodes while this node is blank.
     list: NodeList,
+    /// The [name](NodeList::name) of `list`.
     name: u64,
     /// The latest version that this node has accepted. It accepts no earlier one.
     promised: ListVersion,
-    /// The proposal of that version and its proposer, until it is committed or this node restarts.
-    accepted: Option<(NodeList, IpAddr)>,
+    /// The proposal of the promised version, until it is committed or this node restarts.
+    accepted: Option<AcceptedProposal>,
     /// This node's own proposal, while it leads.
     proposal: Option<Proposal>,
+    /// Whether `list` and `promised` are on disk.
     storage: Storage,
     /// Whether the two-node rule applies.
     is_pair: bool,
-    /// See [`Membership::require_contact`].
+    /// Whether this node takes no lease until it hears another: see [`Membership::require_contact`].
     #[cfg_attr(feature = "serde", serde(default))]
     awaits_contact: bool,
-    /// The stored list may have been cut: see [`older_lists`].
+    /// Whether the stored list may have lost its last lines: see [`older_lists`].
     #[cfg_attr(feature = "serde", serde(default))]
     is_in_doubt: bool,
     /// The nodes that this node's configuration names.
     configured: Vec<IpAddr>,
-    /// Their [`nodes_digest`].
+    /// The [`nodes_digest`] of `configured`.
     configured_digest: u32,
-    /// The last heartbeat of each running node.
+    /// The last heartbeat of each running node that is listed or configured.
     peers: SortedMap<IpAddr, Peer>,
-    /// The same for hosts that are neither listed nor configured.
+    /// The last heartbeat of each host that is neither listed nor configured.
     strangers: BTreeMap<IpAddr, Peer>,
-    /// The list that each configured node has sent lately, and when.
-    received: BTreeMap<IpAddr, (NodeList, Instant)>,
+    /// The list that each configured node has sent lately, if this node has not adopted it.
+    received: BTreeMap<IpAddr, ReceivedList>,
     /// When each known node last answered that it is active under another list.
     active_elsewhere: BTreeMap<IpAddr, Instant>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
-    /// Nodes removed since this node started, which may not know it.
+    /// The nodes that were removed since this node started. They may not have learnt of their removal.
     removed_nodes: SortedSet<IpAddr>,
-    /// See [`Membership::set_retained`].
+    /// Leaving nodes that the caller does not want removed yet: see [`Membership::set_retained`].
     #[cfg_attr(feature = "serde", serde(default))]
     retained: Vec<IpAddr>,
     /// A later committed list that omits this node.
@@ -103,10 +123,12 @@ pub struct Membership {
     asked_at: Instant,
     /// The option `new-cluster`, if it is set.
     new_cluster: Option<bool>,
+    /// What permits this node to found a cluster while that option is unset.
     #[cfg_attr(feature = "serde", serde(default))]
     founding: Founding,
     /// When the configured nodes last changed.
     configured_at: Instant,
+    /// Whether [`Membership::take_mismatch`] has returned a node since then.
     mismatch_reported: bool,
     /// Since when the other nodes have agreed on a different configuration.
     outvoted_since: Option<Instant>,
@@ -116,42 +138,31 @@ pub struct Membership {
     changed: bool,
 }
 
+/// A proposal that this node has accepted.
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct AcceptedProposal {
+    list: NodeList,
+    /// The leader that is waiting for the acknowledgement. It may be this node.
+    proposer: IpAddr,
+}
+
 /// What a node's heartbeats must tell the others for membership changes. The caller chooses how it travels.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Advertisement {
-    /// The [`nodes_digest`] of its configuration.
+    /// The [`nodes_digest`] of the node's configuration.
     pub configured: u32,
-    /// Whether its last attempt to store the list has failed.
+    /// Whether the node's last attempt to store the list has failed.
     pub storage_failed: bool,
-    /// When its cluster was founded, in the unit of incarnations; 0 if its list has no identity.
+    /// When the node's cluster was founded, in the unit of incarnations; 0 if its list has no identity.
     pub founded: u64,
-    /// Whether it has a lease but [is not active](Leases::is_active) yet. [`Membership::advertisement`] leaves this to the caller.
+    /// Whether the node has a lease but [is not active](Leases::is_active) yet. [`Membership::advertisement`] leaves this
+    /// to the caller.
     pub silent: bool,
-    /// Whether it gives no vote, because it has no committed list and [may not found a cluster](Membership::set_new_cluster), or not yet.
+    /// Whether the node gives no vote, because it is blank and [may not found a cluster](Membership::set_new_cluster),
+    /// or not yet.
     pub abstains: bool,
-}
-
-/// A node's last heartbeat.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Peer {
-    at: Instant,
-    /// Its incarnation and number.
-    sequence: (u64, u64),
-    /// The name of its list, and whether it has a lease under that.
-    list: u64,
-    leased: bool,
-    /// The generation of that list, and whether it receives this node's messages under it.
-    generation: u64,
-    hears_me: bool,
-    says: Advertisement,
-}
-
-impl Peer {
-    const fn is_active(&self) -> bool {
-        self.leased && !self.says.silent
-    }
 }
 
 impl Membership {
@@ -161,11 +172,15 @@ impl Membership {
     pub fn new(me: IpAddr, configured: &[IpAddr], stored: Option<NodeList>) -> Self {
         let stored = stored.filter(|list| list.find(me).is_some());
         let mut list = stored.unwrap_or_else(|| NodeList::from_config(configured));
-        let lacks_checksum = core::mem::take(&mut list.lacks_checksum);
+
+        // These two fields describe this node's file, and are no part of the list that the nodes agree on.
+        let lacks_checksum = mem::take(&mut list.lacks_checksum);
+        let promised = mem::take(&mut list.promised);
+
         let mut membership = Self {
             me,
             name: list.name(),
-            promised: core::mem::take(&mut list.promised),
+            promised,
             is_pair: is_in_pair(&list, me, configured),
             awaits_contact: false,
             is_in_doubt: false,
@@ -198,7 +213,7 @@ impl Membership {
         membership
     }
 
-    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` is [`Config::life`].
+    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` becomes [`Config::life`].
     #[must_use]
     pub fn start_leases(
         &self,
@@ -207,21 +222,25 @@ impl Membership {
         incarnation: u64,
         plants: Plants,
     ) -> Option<Leases> {
-        let (me, voters) = (self.list.find(self.me)?, self.list.voters().collect());
-        let mut leases =
-            Leases::new(Config { me, voters, timing, life: incarnation, pairs: true, plants }, now);
+        let me = self.list.find(self.me)?;
+        let voters = self.list.voters().collect();
+        let config = Config { me, voters, timing, life: incarnation, pairs: true, plants };
+
+        let mut leases = Leases::new(config, now);
         self.constrain(now, &mut leases);
         Some(leases)
     }
 
-    /// Passes on to the leases whether this node votes, whether two voters are a pair, and the earliest term in which a list can be proposed.
+    /// Tells the leases whether this node votes, whether two voters are a pair, and the earliest term to use.
     fn constrain(&self, now: Instant, leases: &mut Leases) {
-        // A reload takes no address from a cluster that is just being founded.
-        let waits = self.is_blank() && !self.votes_while_blank(leases) && !leases.is_active(now);
-        leases.voters.set_abstaining(waits || self.awaits_contact());
+        // An active node keeps its vote, so that a reload takes no address from a cluster that is just being founded.
+        let waits_for_list = self.is_blank() && !self.votes_while_blank(leases) && !leases.is_active(now);
+        leases.voters.set_abstaining(waits_for_list || self.awaits_contact());
         leases.quarantine.set_blank(self.is_blank());
         leases.voters.set_pair(self.is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
-        leases.skip_to_term(self.list.made.max(self.promised).term);
+
+        // A leader of an earlier term could propose no list that this node accepts.
+        leases.skip_to_term(self.latest_version().term);
     }
 
     /// Checks the invariants. They hold between any two calls, whatever peers have sent.
@@ -229,21 +248,17 @@ impl Membership {
     /// # Panics
     /// If one does not hold, which is a bug in this module.
     pub fn check(&self) {
-        assert_eq!(
-            (self.configured_digest, self.name),
-            (nodes_digest(&self.configured), self.list.name()),
-            "the digests are up to date"
-        );
+        assert_eq!(self.configured_digest, nodes_digest(&self.configured), "the digest is up to date");
+        assert_eq!(self.name, self.list.name(), "the list's name is up to date");
         assert!(self.is_blank() || self.list.find(self.me).is_some(), "the committed list names this node");
         assert!(
             self.removed_nodes.iter().all(|node| self.list.find(*node).is_none()),
             "removed nodes are not listed"
         );
         assert!(!self.is_pair || self.list.voters().count() == 2, "a pair has two voters");
-        assert!(
-            self.accepted.as_ref().is_none_or(|(list, _)| list.made == self.promised),
-            "the accepted proposal is the latest"
-        );
+        if let Some(accepted) = &self.accepted {
+            assert_eq!(accepted.list.made, self.promised, "the accepted proposal is the latest");
+        }
     }
 
     /// The committed list that this node uses.
@@ -261,19 +276,8 @@ impl Membership {
     /// Whether this node is a member and is not leaving.
     #[must_use]
     pub fn stays(&self) -> bool {
-        let own = self.list.find(self.me).and_then(|me| self.list.get(me));
-        !self.is_removed() && own.is_some_and(|entry| entry.stays)
-    }
-
-    /// Whether the list has changed since the last call.
-    pub const fn take_changed(&mut self) -> bool {
-        core::mem::replace(&mut self.changed, false)
-    }
-
-    /// Whether it is time to [`poll`](Self::poll).
-    #[must_use]
-    pub fn is_due(&self, now: Instant) -> bool {
-        now.since(self.polled_at) >= POLL_INTERVAL
+        let own_entry = self.list.find(self.me).and_then(|me| self.list.get(me));
+        !self.is_removed() && own_entry.is_some_and(|entry| entry.stays)
     }
 
     /// Whether a later committed list omits this node.
@@ -282,13 +286,18 @@ impl Membership {
         self.removed_by.is_some()
     }
 
+    /// Whether the list has changed since the last call.
+    pub const fn take_changed(&mut self) -> bool {
+        mem::replace(&mut self.changed, false)
+    }
+
     /// What this node's heartbeats must carry.
     #[must_use]
     pub fn advertisement(&self) -> Advertisement {
         Advertisement {
             configured: self.configured_digest,
             storage_failed: self.storage.has_failed(),
-            founded: self.list.identity.map_or(0, |identity| identity.founded),
+            founded: self.founded(),
             silent: false,
             abstains: self.is_blank() && !self.may_found(),
         }
@@ -296,10 +305,18 @@ impl Membership {
 
     /// Sets the nodes that the configuration names, for example after a reload.
     pub fn set_configured(&mut self, now: Instant, nodes: &[IpAddr]) {
-        if self.configured != nodes {
-            (self.configured, self.configured_digest) = (nodes.to_vec(), nodes_digest(nodes));
-            (self.configured_at, self.mismatch_reported) = (now, false);
-            self.is_pair |= !self.is_removed() && is_in_pair(&self.list, self.me, nodes);
+        if self.configured == nodes {
+            return;
+        }
+
+        self.configured = nodes.to_vec();
+        self.configured_digest = nodes_digest(nodes);
+        self.configured_at = now;
+        self.mismatch_reported = false;
+
+        // If the list does not state the two-node rule, a configuration can begin it. Only another list ends it.
+        if !self.is_removed() && is_in_pair(&self.list, self.me, nodes) {
+            self.is_pair = true;
         }
     }
 
@@ -311,154 +328,182 @@ impl Membership {
     /// A running node whose different configuration has been blocking the change to this node's. It is returned once
     /// per configuration, after a grace period.
     pub fn take_mismatch(&mut self, now: Instant) -> Option<IpAddr> {
-        if self.mismatch_reported
-            || now.since(self.configured_at) < MISMATCH_GRACE
-            || self.list.matches(&self.configured)
-        {
+        let is_in_grace = now.since(self.configured_at) < MISMATCH_GRACE;
+        if self.mismatch_reported || is_in_grace || self.list.matches(&self.configured) {
             return None;
         }
-        let mut voters = self.list.voter_addresses().filter(|_| !self.majority_agrees(now));
-        let differs =
-            |node: &IpAddr| self.digest_of(now, *node).is_some_and(|its| its != self.configured_digest);
-        let at = self.configured.iter().copied().find(differs).or_else(|| voters.find(differs));
-        drop(voters);
-        self.mismatch_reported = at.is_some();
-        at
+
+        let blocking_node = self.blocking_node(now)?;
+        self.mismatch_reported = true;
+        Some(blocking_node)
     }
 
-    /// Handles a message from the host `from`, under whichever list. `says` is what came with a heartbeat. Returns
-    /// whether the message was for the membership alone.
+    /// The first node whose configuration keeps the list from changing to this node's configuration.
+    fn blocking_node(&self, now: Instant) -> Option<IpAddr> {
+        // A change needs the agreement of every configured node that runs.
+        if let Some(node) = self.configured.iter().find(|node| self.disagrees(now, **node)) {
+            return Some(*node);
+        }
+
+        // Of the current voters, it needs only a majority.
+        if self.majority_agrees(now) {
+            return None;
+        }
+        self.list.voter_addresses().find(|voter| self.disagrees(now, *voter))
+    }
+
+    /// Whether it is time to [`poll`](Self::poll).
+    #[must_use]
+    pub fn is_due(&self, now: Instant) -> bool {
+        now.since(self.polled_at) >= POLL_INTERVAL
+    }
+
+    /// Retries a failed write, and on the leader moves the list towards the configured nodes.
+    pub fn poll(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+        if !self.is_due(now) {
+            return;
+        }
+
+        self.polled_at = now;
+        self.informed.clear();
+        self.forget_old_heartbeats(now);
+
+        // Each of these three can change whether this node votes, so the leases are told afterwards.
+        self.poll_contact(now);
+        self.poll_doubt(now);
+        self.poll_founding(now);
+        self.constrain(now, leases);
+
+        self.store(now, leases, out);
+        self.ask_for_lists(now, leases, out);
+
+        if leases.leads() && leases.lease_end().is_some() {
+            self.lead(now, leases, out);
+            return;
+        }
+
+        self.proposal = None;
+        self.outvoted_since = None;
+        if let Some(list) = self.list_of_changed_file(now, leases) {
+            self.activate(now, list, Adoption::Foreign, leases, out);
+        }
+    }
+
+    /// Handles a message from the host `from`, under whichever list. `advertisement` is what came with a heartbeat.
+    /// Returns whether the message was for the membership alone; if not, the caller passes it to the leases.
     pub fn receive(
         &mut self,
         now: Instant,
         (from, envelope): (IpAddr, &Envelope),
-        says: Advertisement,
+        advertisement: Advertisement,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) -> bool {
-        let (name, message) = (envelope.voters, &envelope.message);
+        let message = &envelope.message;
 
-        if let Message::Heartbeat { report, term, number, .. } = message {
-            let (generation, hears_me) = (term.number >> GENERATION_SHIFT, report.hears.contains(leases.me));
-            self.record(
-                from,
-                Peer {
-                    at: now,
-                    sequence: (report.life, *number),
-                    list: name,
-                    leased: report.leased,
-                    generation,
-                    hears_me,
-                    says,
-                },
-            );
-            if name != self.name && says.founded != 0 && says.founded == self.advertisement().founded {
-                // Even to an unknown host: it may be the replaced node of a pair, which serves alone.
-                self.send_list(from, out);
-            } else if name == self.name && leases.leads() && self.is_non_voter(from) {
-                // The leases ignore it, but it accepts no proposal of an earlier term than it has stored.
-                leases.observe_term(*term);
-            } else if name != self.name {
-                self.answer_rival(now, (from, name, says.founded), report, leases, out);
-            }
-        }
-        if self.ignores(now, from, message, leases) {
+        self.handle_heartbeat(now, from, envelope, advertisement, leases, out);
+        if self.planted_bug_ignores(now, from, message, leases) {
             return true;
         }
-        if *message == (Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
+
+        if matches!(message, Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
             self.active_elsewhere.insert(from, now);
             if self.is_removed() {
                 return true;
             }
         }
-        if name != self.name || self.is_removed() {
-            let is_heartbeat = matches!(message, Message::Heartbeat { .. });
-            self.handle_foreign_list(now, (from, name), is_heartbeat, leases, out);
+
+        // This step can switch to the sender's list, so it comes before the message itself is handled.
+        if envelope.voters != self.name || self.is_removed() {
+            self.handle_other_name(now, from, envelope, leases, out);
         }
-        self.handle_lists(now, (from, name == self.name), message, leases, out)
+        self.handle_list_message(now, from, envelope, leases, out)
     }
 
-    /// Whether a host is in the list or in the configuration.
-    fn is_known(&self, host: IpAddr) -> bool {
-        self.list.find(host).is_some()
-            || self.latest().find(host).is_some()
-            || self.configured.contains(&host)
-    }
-
-    fn is_non_voter(&self, host: IpAddr) -> bool {
-        self.list.iter().any(|(_, entry)| entry.address == host && !entry.votes)
-    }
-
-    /// The latest list of its cluster that this node knows.
-    fn latest(&self) -> &NodeList {
-        self.removed_by.as_ref().unwrap_or(&self.list)
-    }
-
-    /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
-    fn is_blank(&self) -> bool {
-        !self.list.is_committed()
-    }
-
-    /// Handles a message whose header carries the [name](NodeList::name) of another list. That shows an accepted
-    /// proposal of that name to be committed; otherwise a heartbeat is answered with this node's list.
-    pub(crate) fn handle_foreign_list(
+    /// If the message is a heartbeat, records it, and answers a sender that uses another list.
+    fn handle_heartbeat(
         &mut self,
         now: Instant,
-        (from, name): (IpAddr, u64),
-        is_heartbeat: bool,
+        from: IpAddr,
+        envelope: &Envelope,
+        advertisement: Advertisement,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if let Some((list, _)) = self.accepted.take_if(|(list, _)| list.name() == name) {
-            self.activate(now, list, Adoption::Later, leases, out);
-        } else if is_heartbeat {
+        let Message::Heartbeat { report, term, number, .. } = &envelope.message else { return };
+        let sender = Peer {
+            received_at: now,
+            sequence: Sequence { incarnation: report.life, number: *number },
+            list_name: envelope.voters,
+            leased: report.leased,
+            generation: term.number >> GENERATION_SHIFT,
+            hears_me: report.hears.contains(leases.me),
+            advertisement,
+        };
+        self.record_heartbeat(from, sender);
+
+        let is_same_cluster = advertisement.founded != 0 && advertisement.founded == self.founded();
+        if sender.list_name == self.name {
+            // The leases ignore a non-voter. But it accepts no proposal of an earlier term than it has stored, so the
+            // leader has to learn its term.
+            if leases.leads() && self.is_non_voter(from) {
+                leases.observe_term(*term);
+            }
+        } else if is_same_cluster {
+            // Even an unknown host gets the list: it may be the replaced node of a pair, which serves alone.
+            self.send_list(from, out);
+        } else {
+            self.answer_rival(now, from, &sender, report, leases, out);
+        }
+    }
+
+    /// Handles a message whose header names another list, or any message once this node has been removed.
+    fn handle_other_name(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        envelope: &Envelope,
+        leases: &mut Leases,
+        out: &mut Vec<Effect>,
+    ) {
+        // No node uses a proposal before its commit. So if the sender uses the accepted one, it has been committed.
+        let committed = self.accepted.take_if(|accepted| accepted.list.name() == envelope.voters);
+        if let Some(committed) = committed {
+            self.activate(now, committed.list, Adoption::Later, leases, out);
+        } else if matches!(envelope.message, Message::Heartbeat { .. }) {
             self.inform(from, out);
         }
     }
 
-    /// Sends the committed list to a host that uses another, unless it has nothing to do with this cluster.
-    fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
-        // A node that waits to be added must answer nodes that it has never heard of.
-        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_blank() {
-            self.send_list(to, out);
-        }
-    }
-
-    /// Sends the latest committed list, at most once per poll. A removed node may be the only one left that knows it.
-    fn send_list(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
-        if self.informed.len() < 2 * NODES_MAX && self.informed.insert(to) {
-            let list = Box::new(self.latest().clone());
-            out.push(Effect::Tell(to, Message::Nodes { list, in_use: true }));
-        }
-    }
-
-    /// Handles [`Message::Nodes`] and [`Message::Kept`], and returns false for all other messages. `same_list`: their
-    /// sender uses this node's list.
+    /// Handles [`Message::Nodes`] and [`Message::Kept`], and returns false for all other messages.
     #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are for the leases")]
-    pub(crate) fn handle_lists(
+    fn handle_list_message(
         &mut self,
         now: Instant,
-        (from, same_list): (IpAddr, bool),
-        message: &Message,
+        from: IpAddr,
+        envelope: &Envelope,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) -> bool {
-        match message {
-            Message::Nodes { list, in_use: true } => {
-                if let Some(adoption) = self.adoption(now, from, list, leases) {
-                    self.activate(now, NodeList::clone(list), adoption, leases, out);
+        // Proposals and acknowledgements count only between nodes with the same list, so no step of a change is skipped.
+        let uses_same_list = envelope.voters == self.name;
+
+        match &envelope.message {
+            Message::Nodes { list: committed, in_use: true } => {
+                if let Some(adoption) = self.adoption(now, from, committed, leases) {
+                    self.activate(now, NodeList::clone(committed), adoption, leases, out);
                 } else {
-                    self.list_refused(now, (from, list), leases, out);
+                    self.handle_refused_list(now, from, committed, leases, out);
                 }
             }
-            Message::Nodes { list, in_use: false } => {
-                if same_list && self.list.find(from).is_some() {
-                    self.accept(now, (list, from), leases, out);
+            Message::Nodes { list: proposed, in_use: false } => {
+                if uses_same_list && self.list.find(from).is_some() {
+                    self.accept(now, from, proposed, leases, out);
                 }
             }
-            Message::Kept { made } => {
-                if let Some(proposal) = self.proposal.as_mut().filter(|_| same_list) {
-                    proposal.acknowledged(from, *made);
+            Message::Kept { made: version } => {
+                if uses_same_list && let Some(proposal) = &mut self.proposal {
+                    proposal.record_acknowledgement(from, *version);
                     self.hasten_pair();
                 }
             }
@@ -467,71 +512,110 @@ impl Membership {
         true
     }
 
-    /// Accepts a proposal, this node's own too, unless it has accepted a later one.
+    /// Accepts a proposal, this node's own too, unless this node has accepted a later one.
     fn accept(
         &mut self,
         now: Instant,
-        (list, proposer): (&NodeList, IpAddr),
+        proposer: IpAddr,
+        proposed: &NodeList,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
-        if self.is_removed()
-            || leases.voters.is_abstaining()
-            || list.made <= self.list.made
-            || list.made < self.promised
-        {
+        // The promised version itself passes, because the leader repeats a proposal until it is acknowledged.
+        let version = proposed.made;
+        let is_outdated = version <= self.list.made || version < self.promised;
+        if self.is_removed() || leases.voters.is_abstaining() || is_outdated {
             return;
         }
-        leases.observe_term(list.made.term);
-        if core::mem::replace(&mut self.promised, list.made) != list.made {
+
+        leases.observe_term(version.term);
+        if version != self.promised {
+            self.promised = version;
             self.storage.invalidate();
         }
         if self.is_blank() {
             // Should this node lead next, it founds no second cluster: the proposer may have committed this one.
-            self.list.identity = list.identity;
+            self.list.identity = proposed.identity;
         }
-        self.accepted = Some((list.clone(), proposer));
+        self.accepted = Some(AcceptedProposal { list: proposed.clone(), proposer });
+
         self.store(now, leases, out);
         self.acknowledge(now, leases, out);
     }
 
-    /// Acknowledges the accepted proposal once its version is stored. A node that is still silent would be a voter
-    /// that grants nothing, so it waits.
+    /// Acknowledges the accepted proposal, if this node is ready to.
     fn acknowledge(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
-        let Some((_, proposer)) = self.accepted else { return };
-        let is_silent = leases.is_quarantined(now) && !leases.plants.has(Plant::SilentNodeGetsAVote);
-        if !self.storage.is_current() || is_silent {
+        let Some(AcceptedProposal { proposer, .. }) = self.accepted else { return };
+
+        // The promise has to survive a restart, so it must be on disk first.
+        if !self.storage.is_current() {
             return;
         }
+        // During its start-up silence, this node would become a voter that grants nothing.
+        if leases.is_quarantined(now) && !leases.plants.has(Plant::SilentNodeGetsAVote) {
+            return;
+        }
+
         if proposer != self.me {
             out.push(Effect::Tell(proposer, Message::Kept { made: self.promised }));
         } else if let Some(proposal) = &mut self.proposal {
-            proposal.acknowledged(self.me, self.promised);
+            proposal.record_acknowledgement(self.me, self.promised);
         }
     }
 
-    /// Retries a failed write, and on the leader moves the list towards the configured nodes.
-    pub fn poll(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
-        if !self.is_due(now) {
+    /// Sends the committed list to a host that uses another, unless that host has nothing to do with this cluster.
+    fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
+        // A blank node may be waiting to be added, so it must answer nodes that it has never heard of.
+        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_blank() {
+            self.send_list(to, out);
+        }
+    }
+
+    /// Sends the latest committed list to a host, at most once per poll.
+    fn send_list(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
+        // Unknown hosts get answers too, so the set needs a limit.
+        if self.informed.len() >= 2 * NODES_MAX {
             return;
         }
-        self.polled_at = now;
-        self.informed.clear();
-        self.peers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
-        self.strangers.retain(|_, peer| now.since(peer.at) < PEER_TIMEOUT);
-        self.poll_contact(now);
-        self.poll_doubt(now);
-        self.poll_founding(now);
-        self.constrain(now, leases);
-        self.store(now, leases, out);
-        self.ask_for_lists(now, leases, out);
-        if leases.leads() && leases.lease_end().is_some() {
-            return self.lead(now, leases, out);
+
+        let is_first_time = self.informed.insert(to);
+        if is_first_time {
+            // A removed node sends the list that removed it, because it may be the only node left that knows that list.
+            let list = Box::new(self.latest().clone());
+            out.push(Effect::Tell(to, Message::Nodes { list, in_use: true }));
         }
-        (self.proposal, self.outvoted_since) = (None, None);
-        if let Some(list) = self.list_of_changed_file(now, leases) {
-            self.activate(now, list, Adoption::Foreign, leases, out);
-        }
+    }
+
+    /// Whether a host is in a list or in the configuration.
+    fn is_known(&self, host: IpAddr) -> bool {
+        self.list.find(host).is_some()
+            || self.latest().find(host).is_some()
+            || self.configured.contains(&host)
+    }
+
+    /// Whether a host is listed, but has no vote.
+    fn is_non_voter(&self, host: IpAddr) -> bool {
+        self.list.iter().any(|(_, entry)| entry.address == host && !entry.votes)
+    }
+
+    /// The latest list of its cluster that this node knows. It differs from `list` only if this node has been removed.
+    fn latest(&self) -> &NodeList {
+        self.removed_by.as_ref().unwrap_or(&self.list)
+    }
+
+    /// The later of the list's version and the promised one.
+    fn latest_version(&self) -> ListVersion {
+        self.list.made.max(self.promised)
+    }
+
+    /// When this node's cluster was founded, as in [`Advertisement::founded`].
+    fn founded(&self) -> u64 {
+        self.list.identity.map_or(0, |identity| identity.founded)
+    }
+
+    /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
+    fn is_blank(&self) -> bool {
+        !self.list.is_committed()
     }
 }
 
@@ -539,10 +623,18 @@ impl Membership {
 #[must_use]
 pub fn nodes_digest(nodes: &[IpAddr]) -> u32 {
     let sorted: BTreeSet<&IpAddr> = nodes.iter().collect();
-    let octets = |address: &&IpAddr| match address {
-        IpAddr::V4(four) => four.to_ipv6_mapped().octets(),
-        IpAddr::V6(six) => six.octets(),
-    };
-    let sum = digest(&sorted.iter().flat_map(octets).collect::<Vec<u8>>());
-    ((sum >> 32 ^ sum) as u32 >> 2).max(1)
+    let bytes: Vec<u8> = sorted.iter().flat_map(|address| ipv6_octets(address)).collect();
+
+    // A heartbeat's flags have room for 30 bits, in which 0 stands for no digest.
+    let full = digest(&bytes);
+    let folded = ((full >> 32) ^ full) as u32;
+    (folded >> 2).max(1)
+}
+
+/// The bytes of an IPv6 address, or of an IPv4 address that is mapped to one.
+const fn ipv6_octets(address: &IpAddr) -> [u8; 16] {
+    match address {
+        IpAddr::V4(ipv4) => ipv4.to_ipv6_mapped().octets(),
+        IpAddr::V6(ipv6) => ipv6.octets(),
+    }
 }

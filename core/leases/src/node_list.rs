@@ -1,6 +1,13 @@
 //! The list of a cluster's nodes and voters, which the nodes agree on and store on disk.
 //!
-//! A node keeps its number while others join and leave.
+//! The list decides what a majority is. Every message carries the [name](NodeList::name) of its sender's list, and a voter
+//! grants only under its own, so all grants of one lease come from the same set of voters. This file is only the data
+//! and its wire format. The [membership](crate::membership) decides when one list replaces another.
+//!
+//! - A node's *number* ([`Member`]) stays the same while others join and leave.
+//! - A *joining* node is listed, but has no vote yet. A *leaving* node is listed, but no longer configured.
+//! - An *initial* list is taken from a configuration. A *committed* one has a version, from a leader or from a force.
+//! - A *forced quorum* is an operator's override that makes the surviving nodes the only voters. The others are *lost*.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,64 +23,49 @@ use super::message::Term;
 /// The most nodes in a list.
 pub const NODES_MAX: usize = 256;
 
+/// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
+pub const GENERATION_SHIFT: u32 = 24;
+
 /// The version of a list; a later list has a greater one. The default marks a list taken from the configuration, which
 /// no leader has committed yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ListVersion {
-    /// The term of the leader that proposed it.
+    /// The term of the leader that proposed the list.
     pub term: Term,
     /// How many lists that leader had proposed before.
     pub number: u32,
 }
 
-/// Tells clusters apart whose lists name the same hosts. It is made with the first list; older clusters sort first.
+/// Tells clusters apart whose lists name the same hosts. A cluster gets it with its first list. Older clusters sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Identity {
-    /// The incarnation of the leader that made it, which is a time of day.
+    /// The incarnation of the leader that proposed the first list, which is a time of day.
     pub(super) founded: u64,
-    /// The name of that list.
+    /// The name of the first list.
     pub(super) first_list: u64,
 }
 
-impl Identity {
-    pub(super) fn of_first(list: &NodeList) -> Self {
-        Self { founded: list.made.term.life, first_list: list.name() }
-    }
-}
-
-/// Precedes the identity on the wire.
-const IDENTITY_TAG: [u8; 4] = *b"CLID";
-
-/// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
-pub const GENERATION_SHIFT: u32 = 24;
-
-/// What is left of a forced quorum.
+/// What a list remembers of a forced quorum, until the last lost node has been promoted or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Forced {
     /// The nodes that have lost their vote, and have been neither promoted nor removed since.
     pub(super) lost: BTreeSet<Member>,
-    /// How many voters were a majority before.
+    /// How many voters were a majority before the force. After several forces, the smallest such number.
     pub(super) majority: u32,
 }
-
-/// Precedes that on the wire, after the identity.
-const FORCED_TAG: [u8; 4] = *b"FRCD";
-
-/// Precedes the quorum of two voters on the wire, after the forced quorum.
-const QUORUM_TAG: [u8; 4] = *b"QRUM";
 
 /// A node in the list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Entry {
-    /// Its private address.
+    /// The node's private address.
     pub address: IpAddr,
-    /// Whether it is a voter. A joining node starts as a non-voter.
+    /// Whether the node is a voter. A joining node starts as a non-voter.
     pub votes: bool,
-    /// Whether the configuration names it. A leaving node is drained first and then removed.
+    /// Whether the configuration names the node. A leaving node is drained first and then removed.
     pub stays: bool,
 }
 
@@ -84,7 +76,7 @@ pub struct NodeList {
     /// The list's version.
     pub made: ListVersion,
     nodes: SortedMap<Member, Entry>,
-    /// The cluster's identity; none in an initial list, and in one that was stored in format 1.
+    /// The cluster's identity; none in an initial list, and in one that was stored in [format 1](crate::node_list_file).
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) identity: Option<Identity>,
     /// Only in a stored list: the later version that its node has accepted, if any.
@@ -92,130 +84,28 @@ pub struct NodeList {
     pub(super) promised: ListVersion,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) forced: Option<Forced>,
-    /// Whether either of its two voters is a quorum. None with any other number of voters, in an initial list, and in one
-    /// that was stored in format 1 or 2.
+    /// Whether either of the list's two voters is a quorum. None with any other number of voters, in an initial list, and
+    /// in one that was stored in format 1 or 2.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) two_node_rule: Option<bool>,
-    /// Only in a stored list: its file is of format 1, 2 or 3.
+    /// Only in a stored list: whether its file is of format 1, 2 or 3, and so may have been cut unnoticed.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lacks_checksum: bool,
 }
 
+// The nodes and the voters.
 impl NodeList {
-    /// Whether both lists have an identity, and the same one.
-    #[must_use]
-    pub fn is_of_same_cluster(&self, other: &Self) -> bool {
-        self.identity.is_some() && self.identity == other.identity
-    }
-
-    /// Whether a leader has committed it, or an operator has forced it. Otherwise it comes from a configuration.
-    #[must_use]
-    #[inline]
-    pub fn is_committed(&self) -> bool {
-        self.made != ListVersion::default()
-    }
-
-    /// When its cluster was founded, in the unit of incarnations; `None` if that is not known.
-    #[must_use]
-    #[inline]
-    pub fn founded(&self) -> Option<u64> {
-        self.identity.filter(|_| self.is_committed()).map(|identity| identity.founded)
-    }
-
-    /// 0 until a quorum is forced, and greater after each force. A list of a later generation has a later version.
-    #[must_use]
-    pub const fn generation(&self) -> u64 {
-        self.made.term.number >> GENERATION_SHIFT
-    }
-
-    /// Whether a quorum was forced, and a node that lost its vote then is still listed without one.
-    #[must_use]
-    pub fn is_forced(&self) -> bool {
-        self.lost().next().is_some()
-    }
-
-    /// Those nodes.
-    pub fn lost(&self) -> impl Iterator<Item = Member> {
-        self.forced.iter().flat_map(|forced| &forced.lost).copied()
-    }
-
-    /// Whether so many of them are a majority of a list from before a force.
-    pub fn is_earlier_majority(&self, count: usize) -> bool {
-        self.forced.as_ref().is_some_and(|forced| count >= forced.majority as usize)
-    }
-
-    /// Makes the nodes that `survive` the only voters.
-    pub(super) fn force(&mut self, survives: impl Fn(&Entry) -> bool) {
-        let majority = self.voters().count() as u32 / 2 + 1;
-        let forced = self.forced.get_or_insert(Forced { lost: BTreeSet::new(), majority });
-        forced.majority = forced.majority.min(majority);
-        for (member, entry) in &mut self.nodes {
-            let votes = survives(entry);
-            if votes {
-                forced.lost.remove(member);
-            } else if entry.votes {
-                forced.lost.insert(*member);
-            }
-            entry.votes = votes;
-        }
-        self.set_two_node_rule(false);
-    }
-
-    /// A node is no longer one of those that a force has left without a vote.
-    fn unmark(&mut self, member: Member) {
-        self.forced.take_if(|forced| forced.lost.remove(&member) && forced.lost.is_empty());
-    }
-
     /// The initial list of a configuration: all nodes vote, numbered by position.
     #[must_use]
-    pub fn from_config(nodes: &[IpAddr]) -> Self {
-        let entry = |address: &IpAddr| Entry { address: *address, votes: true, stays: true };
-        Self { nodes: (0..).map(Member).zip(nodes.iter().map(entry)).collect(), ..Self::default() }
+    pub fn from_config(addresses: &[IpAddr]) -> Self {
+        let entries = addresses.iter().map(|&address| Entry { address, votes: true, stays: true });
+        let nodes = (0..).map(Member).zip(entries).collect();
+        Self { nodes, ..Self::default() }
     }
 
     /// The nodes in the order of their numbers.
     pub fn iter(&self) -> impl Iterator<Item = (Member, &Entry)> {
         self.nodes.iter().map(|(member, entry)| (*member, entry))
-    }
-
-    /// The voters.
-    pub fn voters(&self) -> impl Iterator<Item = Member> {
-        self.iter().filter(|(_, entry)| entry.votes).map(|(member, _)| member)
-    }
-
-    /// The voters' addresses.
-    pub fn voter_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.nodes.values().filter(|entry| entry.votes).map(|entry| entry.address)
-    }
-
-    pub(super) fn is_voter(&self, address: IpAddr) -> bool {
-        self.voter_addresses().any(|voter| voter == address)
-    }
-
-    /// Whether either of two voters is a quorum. A list that does not state it is a pair's if no change is under way.
-    #[must_use]
-    pub fn is_pair(&self) -> bool {
-        let is_complete = || self.nodes.values().all(|entry| entry.votes == entry.stays);
-        self.voters().count() == 2 && self.two_node_rule.unwrap_or_else(is_complete)
-    }
-
-    /// States whether the two-node rule applies, if there are two voters.
-    pub(super) fn set_two_node_rule(&mut self, applies: bool) {
-        self.two_node_rule = (self.voters().count() == 2).then_some(applies);
-    }
-
-    pub(super) fn has_same_voters(&self, other: &Self) -> bool {
-        self.voter_addresses().eq(other.voter_addresses())
-    }
-
-    /// Whether the voters are two, and exactly these.
-    pub(super) fn is_pair_of(&self, nodes: &[IpAddr]) -> bool {
-        nodes.len() == 2 && self.has_voters(nodes)
-    }
-
-    /// Whether the voters are exactly these.
-    pub(super) fn has_voters(&self, nodes: &[IpAddr]) -> bool {
-        self.voters().count() == nodes.len() && nodes.iter().all(|node| self.is_voter(*node))
     }
 
     /// The node with this number.
@@ -230,14 +120,138 @@ impl NodeList {
         self.iter().find(|(_, entry)| entry.address == address).map(|(member, _)| member)
     }
 
-    /// Whether the nodes that are not leaving are exactly these.
-    #[must_use]
-    pub fn matches(&self, nodes: &[IpAddr]) -> bool {
-        let staying = || self.nodes.values().filter(|entry| entry.stays);
-        staying().count() == nodes.len() && staying().all(|entry| nodes.contains(&entry.address))
+    /// The voters' numbers.
+    pub fn voters(&self) -> impl Iterator<Item = Member> {
+        self.iter().filter(|(_, entry)| entry.votes).map(|(member, _)| member)
     }
 
-    /// Marks all other nodes as leaving, and adds new ones as non-voters with the lowest free numbers.
+    /// The voters' addresses, in the order of their numbers.
+    pub fn voter_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.nodes.values().filter(|entry| entry.votes).map(|entry| entry.address)
+    }
+
+    /// The addresses of the nodes that are not leaving.
+    pub(super) fn staying_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.nodes.values().filter(|entry| entry.stays).map(|entry| entry.address)
+    }
+
+    /// The nodes that stay, but have no vote yet.
+    pub(super) fn joining(&self) -> impl Iterator<Item = (Member, &Entry)> {
+        self.iter().filter(|(_, entry)| entry.stays && !entry.votes)
+    }
+
+    /// The nodes that are to be removed, with or without a vote.
+    pub(super) fn leaving(&self) -> impl Iterator<Item = (Member, &Entry)> {
+        self.iter().filter(|(_, entry)| !entry.stays)
+    }
+
+    pub(super) fn is_voter(&self, address: IpAddr) -> bool {
+        self.voter_addresses().any(|voter| voter == address)
+    }
+
+    /// How many voters are more than half of them.
+    pub(super) fn majority(&self) -> usize {
+        self.voters().count() / 2 + 1
+    }
+
+    /// Whether either of two voters is a quorum.
+    #[must_use]
+    pub fn is_pair(&self) -> bool {
+        if self.voters().count() != 2 {
+            return false;
+        }
+
+        // A list that does not state the rule is a pair's if no change is under way.
+        self.two_node_rule.unwrap_or_else(|| self.nodes.values().all(|entry| entry.votes == entry.stays))
+    }
+
+    /// Whether the nodes that are not leaving are exactly `nodes`.
+    #[must_use]
+    pub fn matches(&self, nodes: &[IpAddr]) -> bool {
+        self.staying_addresses().count() == nodes.len()
+            && self.staying_addresses().all(|address| nodes.contains(&address))
+    }
+
+    /// Whether the voters are exactly `nodes`, in any order.
+    pub(super) fn has_voters(&self, nodes: &[IpAddr]) -> bool {
+        self.voters().count() == nodes.len() && nodes.iter().all(|node| self.is_voter(*node))
+    }
+
+    /// Whether the voters are exactly `nodes`, and those are two. The two-node rule need not apply to them.
+    pub(super) fn is_pair_of(&self, nodes: &[IpAddr]) -> bool {
+        nodes.len() == 2 && self.has_voters(nodes)
+    }
+
+    /// Whether both lists have the same voters, in the same order.
+    pub(super) fn has_same_voters(&self, other: &Self) -> bool {
+        self.voter_addresses().eq(other.voter_addresses())
+    }
+
+    /// Whether every node that is in both lists has the same number in both.
+    pub(super) fn has_same_numbers(&self, other: &Self) -> bool {
+        self.iter().all(|(member, entry)| other.find(entry.address).is_none_or(|number| number == member))
+    }
+}
+
+// The list's name, version and cluster.
+impl NodeList {
+    /// The digest that identifies this list in datagram headers. It covers the version and the nodes, but not the identity.
+    #[must_use]
+    pub fn name(&self) -> u64 {
+        let mut bytes = Vec::with_capacity(64);
+        self.encode_version_and_nodes(&mut Writer::new(&mut bytes));
+        digest(&bytes)
+    }
+
+    /// Whether a leader has committed the list, or an operator has forced it. Otherwise it comes from a configuration.
+    #[must_use]
+    #[inline]
+    pub fn is_committed(&self) -> bool {
+        self.made != ListVersion::default()
+    }
+
+    /// Whether both lists have an identity, and the same one.
+    #[must_use]
+    pub fn is_of_same_cluster(&self, other: &Self) -> bool {
+        self.identity.is_some() && self.identity == other.identity
+    }
+
+    /// When the list's cluster was founded, in the unit of incarnations; `None` if that is not known.
+    #[must_use]
+    #[inline]
+    pub fn founded(&self) -> Option<u64> {
+        // An initial list can have the identity of a proposal, which may never be committed.
+        if !self.is_committed() {
+            return None;
+        }
+        self.identity.map(|identity| identity.founded)
+    }
+
+    /// Makes this list the first of a new cluster, unless it has an identity. Its version and nodes must be final.
+    pub(super) fn ensure_identity(&mut self) {
+        if self.identity.is_none() {
+            self.identity = Some(Identity { founded: self.made.term.life, first_list: self.name() });
+        }
+    }
+}
+
+// Changing the nodes.
+impl NodeList {
+    /// Adds a node. `None` if its number or address is invalid or already in the list, which is then to be discarded.
+    pub fn add(&mut self, member: Member, entry: Entry) -> Option<()> {
+        let address = entry.address;
+        let is_host =
+            !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
+        let is_valid_number = (member.0 as usize) < NODES_MAX * 2;
+        if !is_host || !is_valid_number || self.find(address).is_some() {
+            return None;
+        }
+
+        let replaced = self.nodes.insert(member, entry);
+        replaced.is_none().then_some(())
+    }
+
+    /// Marks all nodes but `nodes` as leaving, and adds the new ones as non-voters.
     pub(super) fn set_configured(&mut self, nodes: &[IpAddr]) {
         for entry in self.nodes.values_mut() {
             entry.stays = nodes.contains(&entry.address);
@@ -247,186 +261,355 @@ impl NodeList {
         }
     }
 
-    /// The number of a node, which is added as a non-voter if it is not listed.
+    /// The number of a node. If the node is not listed, it is added as a non-voter with the lowest free number.
     pub(super) fn admit(&mut self, address: IpAddr) -> Member {
-        self.find(address).unwrap_or_else(|| {
-            let free = (0..)
-                .map(Member)
-                .find(|number| !self.nodes.contains_key(number))
-                .expect("numbers do not end");
-            self.nodes.insert(free, Entry { address, votes: false, stays: true });
-            free
-        })
+        if let Some(member) = self.find(address) {
+            return member;
+        }
+
+        let mut free = Member(0);
+        while self.nodes.contains_key(&free) {
+            free.0 += 1;
+        }
+        self.nodes.insert(free, Entry { address, votes: false, stays: true });
+        free
     }
 
+    /// Gives a node a vote.
     pub(super) fn promote(&mut self, member: Member) {
         if let Some(entry) = self.nodes.get_mut(&member) {
             entry.votes = true;
         }
-        self.unmark(member);
+        self.unmark_lost(member);
     }
 
     pub(super) fn remove(&mut self, member: Member) {
         self.nodes.remove(&member);
-        self.unmark(member);
+        self.unmark_lost(member);
     }
 
-    /// Whether every node that is in both lists has the same number in both.
-    pub(super) fn has_same_numbers(&self, other: &Self) -> bool {
-        self.iter().all(|(member, entry)| other.find(entry.address).is_none_or(|number| number == member))
+    /// States whether the two-node rule applies, if there are two voters.
+    pub(super) fn set_two_node_rule(&mut self, applies: bool) {
+        self.two_node_rule = if self.voters().count() == 2 { Some(applies) } else { None };
     }
+}
 
-    /// The digest that identifies this list in datagram headers. It omits the identity.
+// Forced quorums.
+impl NodeList {
+    /// 0 until a quorum is forced, and greater after each force. A list of a later generation has a later version.
     #[must_use]
-    pub fn name(&self) -> u64 {
-        let mut bytes = Vec::with_capacity(64);
-        self.encode_nodes(&mut Writer::new(&mut bytes));
-        digest(&bytes)
+    pub const fn generation(&self) -> u64 {
+        self.made.term.number >> GENERATION_SHIFT
     }
 
-    /// Adds a node. `None` if its number or address is invalid or already in the list.
-    pub fn add(&mut self, member: Member, entry: Entry) -> Option<()> {
-        let address = entry.address;
-        let is_host =
-            !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
-        let fits = is_host && (member.0 as usize) < NODES_MAX * 2 && self.find(address).is_none();
-        (fits && self.nodes.insert(member, entry).is_none()).then_some(())
+    /// Whether a quorum was forced, and a node that lost its vote then is still listed without one.
+    #[must_use]
+    pub fn is_forced(&self) -> bool {
+        self.lost().next().is_some()
     }
 
-    fn encode_nodes(&self, out: &mut Writer<'_>) {
-        self.made.term.encode(out);
-        out.all_u32_le([self.made.number, self.nodes.len() as u32]);
-        for (member, Entry { address, votes, stays }) in &self.nodes {
-            out.u32_le(member.0);
-            out.u8(u8::from(*votes) | u8::from(*stays) << 1 | u8::from(address.is_ipv6()) << 2);
-            match address {
-                IpAddr::V4(four) => out.bytes(&four.octets()),
-                IpAddr::V6(six) => out.bytes(&six.octets()),
+    /// The nodes that have lost their vote in a forced quorum, and are still listed without one.
+    pub fn lost(&self) -> impl Iterator<Item = Member> {
+        self.forced.iter().flat_map(|forced| &forced.lost).copied()
+    }
+
+    /// Whether `count` [lost](Self::lost) nodes are a majority of a list from before a force, and so could still serve.
+    pub fn is_earlier_majority(&self, count: usize) -> bool {
+        self.forced.as_ref().is_some_and(|forced| count >= forced.majority as usize)
+    }
+
+    /// Makes the nodes for which `survives` is true the only voters.
+    pub(super) fn force(&mut self, survives: impl Fn(&Entry) -> bool) {
+        let majority = self.majority() as u32;
+        let forced = self.forced.get_or_insert(Forced { lost: BTreeSet::new(), majority });
+        forced.majority = forced.majority.min(majority);
+
+        for (member, entry) in &mut self.nodes {
+            let is_survivor = survives(entry);
+            if is_survivor {
+                forced.lost.remove(member);
+            } else if entry.votes {
+                forced.lost.insert(*member);
             }
+            entry.votes = is_survivor;
+        }
+
+        // Two survivors need each other. A pair begins only with a list of its own.
+        self.set_two_node_rule(false);
+    }
+
+    /// Notes that a node is no longer lost. With the last such node, the list forgets the force.
+    fn unmark_lost(&mut self, member: Member) {
+        let Some(forced) = &mut self.forced else { return };
+
+        let was_lost = forced.lost.remove(&member);
+        if was_lost && forced.lost.is_empty() {
+            self.forced = None;
         }
     }
 }
 
+// On the wire, a list is its version and its nodes. Optional sections follow in this order, each after its tag.
+const IDENTITY_TAG: [u8; 4] = *b"CLID";
+const FORCED_TAG: [u8; 4] = *b"FRCD";
+const QUORUM_TAG: [u8; 4] = *b"QRUM";
+
+// The flags of an entry on the wire.
+const VOTES: u8 = 1;
+const STAYS: u8 = 2;
+const IS_IPV6: u8 = 4;
+
 impl Wire for NodeList {
     fn encode(&self, out: &mut Writer<'_>) {
-        self.encode_nodes(out);
+        self.encode_version_and_nodes(out);
+
         if let Some(Identity { founded, first_list }) = self.identity {
             out.bytes(&IDENTITY_TAG);
             out.u64_le(founded);
             out.u64_le(first_list);
         }
-        if let Some(Forced { lost, majority }) = &self.forced {
+        if let Some(forced) = &self.forced {
             out.bytes(&FORCED_TAG);
-            out.all_u32_le([*majority, lost.len() as u32]);
-            lost.iter().for_each(|member| out.u32_le(member.0));
+            forced.encode(out);
         }
         if let Some(applies) = self.two_node_rule {
+            let quorum = if applies { 1 } else { 2 };
             out.bytes(&QUORUM_TAG);
-            out.u8(if applies { 1 } else { 2 });
+            out.u8(quorum);
         }
     }
 
     fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let made = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
-        let count = from.u32_le()?;
-        if count as usize > NODES_MAX {
-            return Err(DecodeError::BadValue { field: "nodes", value: count.into() });
-        }
-        let mut list = Self { made, ..Self::default() };
-        for _ in 0..count {
-            let (member, flags) = (Member(from.u32_le()?), from.u8()?);
-            let address = if flags & 4 == 0 {
-                IpAddr::from(*from.array::<4>()?)
-            } else {
-                IpAddr::from(*from.array::<16>()?)
-            };
-            list.add(member, Entry { address, votes: flags & 1 != 0, stays: flags & 2 != 0 })
-                .ok_or(DecodeError::BadValue { field: "node", value: member.0.into() })?;
-        }
-        if list.voters().next().is_none() {
-            return Err(DecodeError::BadValue { field: "voters", value: 0 });
-        }
-        let mut ahead = *from;
-        if ahead.array() == Ok(&IDENTITY_TAG) {
-            from.skip(IDENTITY_TAG.len())?;
+        let mut list = Self::decode_version_and_nodes(from)?;
+
+        if take_tag(from, IDENTITY_TAG) {
             list.identity = Some(Identity { founded: from.u64_le()?, first_list: from.u64_le()? });
         }
-        let mut ahead = *from;
-        if ahead.array() == Ok(&FORCED_TAG) {
-            from.skip(FORCED_TAG.len())?;
-            let (majority, count) = (from.u32_le()?, from.u32_le()?);
-            if count as usize > NODES_MAX {
-                return Err(DecodeError::BadValue { field: "lost nodes", value: count.into() });
-            }
-            let lost = (0..count).map(|_| from.u32_le().map(Member)).collect::<Result<_, _>>()?;
-            list.forced = Some(Forced { lost, majority });
+        if take_tag(from, FORCED_TAG) {
+            list.forced = Some(Forced::decode(from)?);
         }
-        let mut ahead = *from;
-        if ahead.array() == Ok(&QUORUM_TAG) {
-            from.skip(QUORUM_TAG.len())?;
-            list.set_two_node_rule(from.u8()? == 1);
+        if take_tag(from, QUORUM_TAG) {
+            let quorum = from.u8()?;
+            list.set_two_node_rule(quorum == 1);
         }
         Ok(list)
     }
 }
 
+impl NodeList {
+    fn encode_version_and_nodes(&self, out: &mut Writer<'_>) {
+        self.made.term.encode(out);
+        out.all_u32_le([self.made.number, self.nodes.len() as u32]);
+
+        for (member, entry) in &self.nodes {
+            out.u32_le(member.0);
+            entry.encode(out);
+        }
+    }
+
+    fn decode_version_and_nodes(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let version = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
+        let count = decode_node_count(from, "nodes")?;
+
+        let mut list = Self { made: version, ..Self::default() };
+        for _ in 0..count {
+            let member = Member(from.u32_le()?);
+            let entry = Entry::decode(from)?;
+            list.add(member, entry).ok_or(DecodeError::BadValue { field: "node", value: member.0.into() })?;
+        }
+
+        if list.voters().next().is_none() {
+            return Err(DecodeError::BadValue { field: "voters", value: 0 });
+        }
+        Ok(list)
+    }
+}
+
+impl Entry {
+    fn encode(&self, out: &mut Writer<'_>) {
+        let votes = if self.votes { VOTES } else { 0 };
+        let stays = if self.stays { STAYS } else { 0 };
+        let family = if self.address.is_ipv6() { IS_IPV6 } else { 0 };
+        out.u8(votes | stays | family);
+
+        match self.address {
+            IpAddr::V4(ipv4) => out.bytes(&ipv4.octets()),
+            IpAddr::V6(ipv6) => out.bytes(&ipv6.octets()),
+        }
+    }
+
+    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let flags = from.u8()?;
+        let address = if flags & IS_IPV6 == 0 {
+            IpAddr::from(*from.array::<4>()?)
+        } else {
+            IpAddr::from(*from.array::<16>()?)
+        };
+        Ok(Self { address, votes: flags & VOTES != 0, stays: flags & STAYS != 0 })
+    }
+}
+
+impl Forced {
+    fn encode(&self, out: &mut Writer<'_>) {
+        out.all_u32_le([self.majority, self.lost.len() as u32]);
+        for member in &self.lost {
+            out.u32_le(member.0);
+        }
+    }
+
+    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let majority = from.u32_le()?;
+        let count = decode_node_count(from, "lost nodes")?;
+
+        let mut lost = BTreeSet::new();
+        for _ in 0..count {
+            lost.insert(Member(from.u32_le()?));
+        }
+        Ok(Self { lost, majority })
+    }
+}
+
+/// Reads a number of nodes, which must not exceed [`NODES_MAX`]. `field` names it in the error.
+fn decode_node_count(from: &mut Reader<'_>, field: &'static str) -> Result<u32, DecodeError> {
+    let count = from.u32_le()?;
+    if count as usize > NODES_MAX {
+        return Err(DecodeError::BadValue { field, value: count.into() });
+    }
+    Ok(count)
+}
+
+/// Consumes `tag` if it comes next, and returns whether it did.
+fn take_tag(from: &mut Reader<'_>, tag: [u8; 4]) -> bool {
+    let mut ahead = *from;
+    let is_next = ahead.array() == Ok(&tag);
+    if is_next {
+        *from = ahead;
+    }
+    is_next
+}
+
 #[cfg(test)]
 mod tests {
+    use proptest::collection::btree_map;
     use proptest::prelude::*;
 
     use super::*;
 
-    fn address(last: u8) -> IpAddr {
-        if last.is_multiple_of(3) {
-            [0xfd, 0, 0, 0, 0, 0, 0, last.into()].into()
+    /// The address of a host. Every third host has an IPv6 address.
+    fn address(host: u8) -> IpAddr {
+        if host.is_multiple_of(3) {
+            [0xfd, 0, 0, 0, 0, 0, 0, host.into()].into()
         } else {
-            [10, 0, 0, last].into()
+            [10, 0, 0, host].into()
         }
+    }
+
+    /// The initial list of hosts 1 to 5, which have the numbers 0 to 4.
+    fn five_voters() -> NodeList {
+        NodeList::from_config(&[1, 2, 3, 4, 5].map(address))
+    }
+
+    /// The list of five voters, after hosts 1 and 2 have forced a quorum.
+    fn forced_by_two_of_five() -> NodeList {
+        let survivors = [1, 2].map(address);
+        let mut list = five_voters();
+        list.force(|entry| survivors.contains(&entry.address));
+        list
+    }
+
+    #[test]
+    fn all_configured_nodes_vote_in_an_initial_list() {
+        let configured = [1, 2, 3, 4, 5].map(address);
+
+        let list = NodeList::from_config(&configured);
+
+        assert!(list.matches(&configured));
+        assert_eq!(list.voters().count(), 5);
     }
 
     #[test]
     fn remaining_nodes_keep_their_numbers_and_new_ones_get_free_numbers() {
-        let all: Vec<IpAddr> = (1..=5).map(address).collect();
-        let mut list = NodeList::from_config(&all);
-        assert!(list.matches(&all) && list.voters().count() == 5);
-        list.set_configured(&[address(4), address(9), address(1)]);
+        let mut list = five_voters();
+
+        list.set_configured(&[4, 9, 1].map(address));
         list.remove(Member(1));
-        list.set_configured(&[address(4), address(8), address(1)]);
-        let numbers: Vec<_> =
-            list.iter().map(|(member, entry)| (member.0, entry.address, entry.stays)).collect();
-        let wanted = [(0, 1, true), (1, 8, true), (2, 3, false), (3, 4, true), (4, 5, false), (5, 9, false)];
-        assert_eq!(numbers, wanted.map(|(number, last, stays)| (number, address(last), stays)));
+        list.set_configured(&[4, 8, 1].map(address));
+
+        let numbers: Vec<u32> = list.iter().map(|(member, _)| member.0).collect();
+        let addresses: Vec<IpAddr> = list.iter().map(|(_, entry)| entry.address).collect();
+        let staying: Vec<IpAddr> = list.staying_addresses().collect();
+        assert_eq!(numbers, [0, 1, 2, 3, 4, 5]);
+        assert_eq!(addresses, [1, 8, 3, 4, 5, 9].map(address));
+        assert_eq!(staying, [1, 8, 4].map(address));
+    }
+
+    #[test]
+    fn a_force_takes_the_votes_of_all_but_the_survivors() {
+        let list = forced_by_two_of_five();
+
+        assert_eq!(list.voters().collect::<Vec<_>>(), [0, 1].map(Member));
+        assert_eq!(list.lost().collect::<Vec<_>>(), [2, 3, 4].map(Member));
+    }
+
+    #[test]
+    fn a_forced_list_remembers_the_earlier_majority() {
+        let list = forced_by_two_of_five();
+
+        assert!(list.is_earlier_majority(3));
+        assert!(!list.is_earlier_majority(2));
     }
 
     #[test]
     fn a_list_is_forced_until_each_lost_node_is_promoted_or_removed() {
-        let mut list = NodeList::from_config(&(1..=5).map(address).collect::<Vec<_>>());
-        list.force(|entry| [address(1), address(2)].contains(&entry.address));
-        assert!(list.lost().eq([2, 3, 4].map(Member)) && list.voters().count() == 2);
-        assert!(list.is_earlier_majority(3) && !list.is_earlier_majority(2));
+        let mut list = forced_by_two_of_five();
+
         list.promote(Member(2));
         list.remove(Member(3));
         assert!(list.is_forced());
+
         list.promote(Member(4));
         assert_eq!(list.forced, None);
     }
 
+    fn any_entry() -> impl Strategy<Value = Entry> {
+        any::<(u8, bool, bool)>().prop_map(|(host, votes, stays)| Entry {
+            address: address(host),
+            votes,
+            stays,
+        })
+    }
+
+    fn any_identity() -> impl Strategy<Value = Identity> {
+        any::<(u64, u64)>().prop_map(|(founded, first_list)| Identity { founded, first_list })
+    }
+
     proptest! {
         #[test]
-        fn a_list_round_trips(nodes in proptest::collection::btree_map(0_u32..300, any::<(u8, bool, bool)>(), 0..9), identity: Option<(u64, u64)>, is_forced: bool, rule: Option<bool>) {
-            let mut list = NodeList { made: ListVersion { term: Term::default(), number: 7 }, ..NodeList::default() };
-            list.identity = identity.map(|(founded, first_list)| Identity { founded, first_list });
-            for (member, (last, votes, stays)) in nodes {
-                list.add(Member(member), Entry { address: address(last), votes, stays });
+        fn a_list_round_trips(
+            nodes in btree_map(0_u32..300, any_entry(), 0..9),
+            identity in proptest::option::of(any_identity()),
+            is_forced in any::<bool>(),
+            two_node_rule in any::<Option<bool>>(),
+        ) {
+            let mut list = NodeList { identity, ..NodeList::default() };
+            list.made.number = 7;
+            for (number, entry) in nodes {
+                list.add(Member(number), entry);
             }
             if is_forced {
                 list.force(|entry| entry.stays);
             }
-            rule.into_iter().for_each(|applies| list.set_two_node_rule(applies));
-            let bytes = list.to_bytes();
-            let is_valid = list.voters().next().is_some();
-            let wanted = is_valid.then_some(list);
-            prop_assert_eq!(NodeList::from_bytes(&bytes).ok(), wanted);
+            if let Some(applies) = two_node_rule {
+                list.set_two_node_rule(applies);
+            }
+
+            let decoded = NodeList::from_bytes(&list.to_bytes());
+
+            if list.voters().next().is_some() {
+                prop_assert_eq!(decoded, Ok(list));
+            } else {
+                prop_assert!(decoded.is_err());
+            }
         }
     }
 }

@@ -1,4 +1,12 @@
 //! Switching to a committed list, and leaving a cluster whose list omits this node.
+//!
+//! Whether to switch is decided elsewhere: by the leader's commit, by the rules of [adoption](super::adoption), or by
+//! force. This file decides what survives the switch. If the new list continues the old one, the node's lease keeps its
+//! end, and only the new voters can renew it. Otherwise the node *starts over*: it releases all addresses, forgets its
+//! grants, and keeps a start-up silence that outlasts them. So no lease is carried into a list whose voters would not
+//! respect it.
+//!
+//! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has the rules for its end.
 
 use alloc::vec::Vec;
 
@@ -20,65 +28,117 @@ impl Membership {
         leases: &mut Leases,
         out: &mut Vec<Effect>,
     ) {
+        // The limit depends on whether the list is this node's own proposal, which the next step forgets.
         let lease_limit = self.lease_limit(now, &list, leases);
-        (self.accepted, self.proposal) = (None, None);
+        self.forget_proposals_and_waits();
+
+        let Some(me) = list.find(self.me) else {
+            self.leave(now, list, leases, out);
+            return;
+        };
+        let start_over = adoption != Adoption::Later || self.must_start_over(now, &list, leases);
+
+        if adoption == Adoption::Foreign {
+            // The versions of different clusters cannot be compared.
+            self.promised = ListVersion::default();
+        } else if !self.is_blank() && list.identity.is_none() {
+            // The sender has stored the list in format 1, which has no identity.
+            list.identity = self.list.identity;
+        }
+
+        // These steps compare the two lists, so `self.list` is still the old one.
+        self.allow_for_leases_of_pair(now, &list, leases);
+        let keeps_unstated_rule =
+            list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
+        self.is_pair = is_in_pair(&list, self.me, &self.configured) || (self.is_pair && keeps_unstated_rule);
+        self.forget_removed_nodes(&list, leases);
+
+        leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
+        if let Some(limit) = lease_limit {
+            // Another node has ended this node's pair.
+            leases.lease.limit_carried_over(limit);
+            self.reinstate_partner(leases);
+        }
+
+        self.install(now, list, leases, out);
+    }
+
+    /// Forgets what applied only under the old list.
+    fn forget_proposals_and_waits(&mut self) {
+        self.accepted = None;
+        self.proposal = None;
         self.awaits_contact = false;
         self.is_in_doubt = false;
         self.founding.restart();
-        let Some(me) = list.find(self.me) else { return self.leave(now, &list, leases, out) };
-        // The partner has removed this node and added it again, while it may have been serving alone. Or a node of a
-        // pair has missed this node's promotion, and made a later list by itself.
-        let missed_removal =
-            (self.is_pair || list.is_pair()) && self.list.is_voter(self.me) && !list.is_voter(self.me);
-        let start_over = adoption != Adoption::Later
-            || missed_removal
-            || self.was_left_behind(now, &list, leases)
+    }
+
+    /// Whether this node has to start over although `next` is a later list of its own cluster.
+    fn must_start_over(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
+        // The partner has removed this node and added it again, while this node may have been serving alone. Or a node of
+        // a pair has missed this node's promotion, and made a later list by itself.
+        let loses_vote = self.list.is_voter(self.me) && !next.is_voter(self.me);
+        let missed_removal = loses_vote && (self.is_pair || next.is_pair());
+
+        // Grants are recorded by the nodes' numbers, so they mean nothing once those have changed.
+        let is_renumbered = !next.has_same_numbers(&self.list);
+
+        missed_removal
+            || is_renumbered
+            || self.was_left_behind(now, next, leases)
             || self.is_removed()
-            || self.is_other_generation(&list)
-            || !list.has_same_numbers(&self.list);
-        if adoption == Adoption::Foreign {
-            self.promised = ListVersion::default();
-        } else if !self.is_blank() {
-            // A list that was stored in format 1 has no identity.
-            list.identity = list.identity.or(self.list.identity);
-        }
-        self.allow_for_leases_of_pair(now, &list, leases);
-        let keeps_rule = list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
-        self.is_pair = is_in_pair(&list, self.me, &self.configured) || self.is_pair && keeps_rule;
+            || self.is_other_generation(next)
+    }
+
+    /// Notes which nodes `next` omits, and makes the leases forget them.
+    fn forget_removed_nodes(&mut self, next: &NodeList, leases: &mut Leases) {
         self.removed_nodes.extend(self.list.iter().map(|(_, entry)| entry.address));
-        self.removed_nodes.retain(|address| list.find(*address).is_none());
+        self.removed_nodes.retain(|address| next.find(*address).is_none());
+
+        // A new node may get the number of a removed one, and must not inherit its reports.
         for (member, entry) in self.list.iter() {
-            if list.get(member).is_none_or(|other| other.address != entry.address) {
+            let is_same_node = next.get(member).is_some_and(|next_entry| next_entry.address == entry.address);
+            if !is_same_node {
                 leases.peers.forget(member);
             }
         }
-        leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
-        if let Some(end) = lease_limit {
-            leases.lease.limit_carried_over(end);
-            self.reinstate_partner(leases);
-        }
-        (self.name, self.list, self.removed_by, self.changed) = (list.name(), list, None, true);
+    }
+
+    /// Makes `list` the one that this node uses, and starts to store it.
+    fn install(&mut self, now: Instant, list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        self.name = list.name();
+        self.list = list;
+        self.removed_by = None;
+        self.changed = true;
         self.constrain(now, leases);
-        if !self.informed.is_empty() {
-            self.informed.clear();
-        }
-        if self.list.made.max(self.promised) != ListVersion::default() {
+
+        // Nodes that have just been sent the old list may be sent the new one at once.
+        self.informed.clear();
+
+        // A node that has neither a committed list nor a promise has nothing to remember.
+        if self.latest_version() != ListVersion::default() {
             self.storage.invalidate();
             self.store(now, leases, out);
         }
     }
 
-    /// A later list omits this node.
-    fn leave(&mut self, now: Instant, list: &NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
-        if self.removed_by.replace(list.clone()).is_none() {
-            // A node of a pair may have been serving alone, beside the nodes that have removed it.
-            let start_over = core::mem::take(&mut self.is_pair) || self.is_other_generation(list);
-            self.changed = true;
-            // This node's number may belong to another node by now.
-            let me = leases.me;
-            let voters = list.voters().filter(|voter| *voter != me).collect();
-            leases.adopt_voters(now, (me, voters), start_over, out);
-            self.constrain(now, leases);
+    /// Handles a later list that omits this node. This node is no voter any more, so its lease is not renewed.
+    fn leave(&mut self, now: Instant, list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        if self.is_removed() {
+            self.removed_by = Some(list);
+            return;
         }
+
+        // A node of a pair may have been serving alone, beside the nodes that have removed it.
+        let start_over = self.is_pair || self.is_other_generation(&list);
+
+        // This node's number may belong to another node by now.
+        let me = leases.me;
+        let voters = list.voters().filter(|voter| *voter != me).collect();
+
+        self.removed_by = Some(list);
+        self.is_pair = false;
+        self.changed = true;
+        leases.adopt_voters(now, (me, voters), start_over, out);
+        self.constrain(now, leases);
     }
 }

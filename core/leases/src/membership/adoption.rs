@@ -1,24 +1,36 @@
-//! When a node gives up its list for another. `docs/development/lease-protocol.md` argues why these rules are safe.
+//! When a node gives up its list for another.
 //!
 //! A node is *blank* while it has no committed list, and *active* while it has a lease and its start-up silence is over.
-//! Whatever no rule allows is refused, and may need a forced quorum.
+//! Lists of one cluster share an *identity*, which also orders clusters by age.
+//!
+//! Split brain needs two lists in use whose majorities are disjoint, so no rule may create a second majority:
+//!
+//! | rule | a node adopts | why that is safe |
+//! |---|---|---|
+//! | *update* | a later list of its own cluster | successive lists differ by one vote |
+//! | *follow* | the list of an active sender | that list has a majority already |
+//! | *twin* | an older cluster's list with the same voters | all majorities of those voters intersect |
+//! | *found* | the nodes of its configuration, while it is blank | so do these, if they are the current voters |
+//!
+//! Whatever no rule allows is refused, and may need a forced quorum. `docs/development/lease-protocol.md` has the whole
+//! argument, and its limits.
 
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
 
 use super::Membership;
-use crate::node_list::NodeList;
+use crate::node_list::{Identity, NodeList};
 use crate::{Leases, Plant};
 
 /// How an adopted list relates to the one that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Adoption {
-    /// It continues that list: the node keeps its lease and its addresses.
+    /// The new list continues the old one, so the node can keep its lease and its addresses.
     Later,
-    /// It is of the same cluster, but the node releases everything and restarts its silence.
+    /// The new list is of the same cluster, but the node releases everything and restarts its silence.
     Restart,
-    /// It is another cluster's, so the node also forgets what it has promised.
+    /// The new list is another cluster's. The node restarts, and also forgets what it has promised.
     Foreign,
 }
 
@@ -31,66 +43,121 @@ impl Membership {
         list: &NodeList,
         leases: &Leases,
     ) -> Option<Adoption> {
-        // A blank node that keeps its voters merely sees its first list committed.
-        let is_own_first = self.is_blank() && list.has_same_voters(&self.list);
         if self.is_own_cluster(list, leases) {
-            if self.is_known(from) && self.is_cut_from(list) {
-                return Some(Adoption::Restart);
-            }
-            // Update: a later version of its own cluster's list.
-            let adoption = if is_own_first || !self.is_blank() { Adoption::Later } else { Adoption::Restart };
-            return (self.is_known(from) && list.made > self.latest().made).then_some(adoption);
+            return self.update(from, list);
         }
-        // When all nodes are replaced at once, the file of a new one names none of the senders.
-        let is_wanted = self.configured.contains(&from) || self.is_blank() && list.matches(&self.configured);
-        let is_offered = is_wanted && list.find(self.me).is_some() && list.name() != self.name;
-        let adopts = is_offered && (self.follows(now, from, list, leases) || self.is_twin(now, list, leases))
-            || self.is_twin_pair(now, from, list, leases);
-        adopts.then_some(if is_own_first { Adoption::Later } else { Adoption::Foreign })
+
+        let follows_or_is_twin = self.is_offered(from, list)
+            && (self.follows(now, from, list, leases) || self.is_twin(now, list, leases));
+        if !follows_or_is_twin && !self.is_twin_pair(now, from, list, leases) {
+            return None;
+        }
+
+        if self.is_own_first_list(list) { Some(Adoption::Later) } else { Some(Adoption::Foreign) }
     }
 
+    /// Whether this node is blank and `list` has its voters, so that it merely sees its first list committed.
+    fn is_own_first_list(&self, list: &NodeList) -> bool {
+        self.is_blank() && list.has_same_voters(&self.list)
+    }
+
+    /// Whether `list` is a committed list of this node's cluster.
     fn is_own_cluster(&self, list: &NodeList, leases: &Leases) -> bool {
-        list.is_committed()
-            && match (self.list.identity, list.identity) {
-                _ if self.is_blank() => self.list.is_of_same_cluster(list) || list.made == self.promised,
-                // The cluster may have got its identity while this node was down.
-                (None, Some(_)) => list.made > self.list.made,
-                (ours, theirs) => ours == theirs || leases.plants.has(Plant::NoClusterIdentity),
-            }
+        if !list.is_committed() {
+            return false;
+        }
+
+        if self.is_blank() {
+            // A blank node belongs to the cluster whose proposal it has accepted.
+            self.list.is_of_same_cluster(list) || list.made == self.promised
+        } else if self.list.identity.is_none() && list.identity.is_some() {
+            // The cluster may have got its identity while this node was down.
+            list.made > self.list.made
+        } else {
+            self.list.identity == list.identity || leases.plants.has(Plant::NoClusterIdentity)
+        }
     }
 
-    /// Follow: the sender is active, and this node's cluster is not, or is younger.
+    /// *Update*: a known node has sent a later list of this node's cluster, or the whole of this node's cut list.
+    fn update(&self, from: IpAddr, list: &NodeList) -> Option<Adoption> {
+        if !self.is_known(from) {
+            return None;
+        }
+        if self.is_cut_from(list) {
+            return Some(Adoption::Restart);
+        }
+        if list.made <= self.latest().made {
+            return None;
+        }
+
+        // A lease that a blank node has from other voters means nothing under the committed list.
+        if self.is_blank() && !self.is_own_first_list(list) {
+            Some(Adoption::Restart)
+        } else {
+            Some(Adoption::Later)
+        }
+    }
+
+    /// What both *follow* and *twin* require: `list` is another list that names this node, and the configuration names
+    /// its sender.
+    fn is_offered(&self, from: IpAddr, list: &NodeList) -> bool {
+        // When all nodes are replaced at once, the configuration of a new one names none of the senders. Then it
+        // suffices that the list is changing to the configured nodes.
+        let is_wanted = self.configured.contains(&from) || self.is_awaited(list);
+        is_wanted && list.find(self.me).is_some() && list.name() != self.name
+    }
+
+    /// Whether this node is blank, and the staying nodes of `list` are the configured ones.
+    fn is_awaited(&self, list: &NodeList) -> bool {
+        self.is_blank() && list.matches(&self.configured)
+    }
+
+    /// *Follow*: the sender is active under `list`, and this node's cluster is not active, or is younger.
     fn follows(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
-        let sender = self.heartbeat_of(now, from);
-        let is_active = sender.is_some_and(|peer| peer.is_active() && peer.list == list.name())
-            || self.is_blank() && list.is_committed() && leases.plants.has(Plant::OutdatedListIsRevived);
-        is_active
-            && (list.is_committed() || self.is_blank() && list.matches(&self.configured))
-            && (!self.is_list_active(now, leases) || is_older(list, &self.list))
-            && (self.is_blank() || !leases.plants.has(Plant::StuckListsWait))
+        if !self.is_blank() && leases.plants.has(Plant::StuckListsWait) {
+            return false;
+        }
+
+        // Only a lease shows that a list has a majority. Without one the list may be outdated, and this node's vote
+        // could revive it.
+        let sender = self.peer_or_stranger(now, from);
+        let sender_is_active = sender.is_some_and(|peer| peer.is_active() && peer.list_name == list.name());
+        let bug_revives_list =
+            self.is_blank() && list.is_committed() && leases.plants.has(Plant::OutdatedListIsRevived);
+        if !sender_is_active && !bug_revives_list {
+            return false;
+        }
+
+        // Only a blank node follows a list that is not committed yet, and only if it is configured with those nodes.
+        if !list.is_committed() && !self.is_awaited(list) {
+            return false;
+        }
+        !self.is_own_list_active(now, leases) || is_older(list, &self.list)
     }
 
-    /// Twin: this node's cluster is not active, the other is older, and the voters of both are the file's nodes.
+    /// *Twin*: this node's cluster is not active, the other is older, and the voters of both are the configured nodes.
     fn is_twin(&self, now: Instant, list: &NodeList, leases: &Leases) -> bool {
         self.trusts_file(leases)
-            && !self.is_list_active(now, leases)
+            && !self.is_own_list_active(now, leases)
             && is_older(list, &self.list)
             && list.has_voters(&self.configured)
             && self.latest().has_voters(&self.configured)
     }
 
-    /// Twin, for a pair that was founded twice. Each node is a quorum whatever its file says, so the file does not matter.
+    /// *Twin*, for a pair that was founded twice. Each node is a quorum whatever its configuration says, so that does
+    /// not matter here.
     fn is_twin_pair(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
-        let is_theirs =
-            |list: &NodeList| list.is_committed() && list.is_pair() && list.has_voters(&[self.me, from]);
-        is_theirs(list)
-            && is_theirs(self.latest())
-            && !self.is_list_active(now, leases)
+        let partners = [self.me, from];
+        is_committed_pair(list, &partners)
+            && is_committed_pair(self.latest(), &partners)
+            && !self.is_own_list_active(now, leases)
             && is_older(list, &self.list)
     }
 
-    /// Found: the voters of a blank node are its file's nodes. Returns their list if the node has to switch to it.
+    /// *Found*: the voters of a blank node are its configured nodes. Returns their list if the configuration file has
+    /// changed, and this node has to switch.
     pub(super) fn list_of_changed_file(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
+        // An active node may be serving, so it first commits its list, and then changes that like any other.
         let switches = self.is_blank()
             && !self.list.matches(&self.configured)
             && self.configured.contains(&self.me)
@@ -98,25 +165,51 @@ impl Membership {
         switches.then(|| NodeList::from_config(&self.configured))
     }
 
-    /// Whether the rules that rely on the file apply: *twin*, and *found* with [its own conditions](super::founding).
-    pub(super) fn trusts_file(&self, leases: &Leases) -> bool {
+    /// Whether *twin* may rely on the configuration file. `new-cluster = false` forbids that, as it forbids
+    /// [founding](super::founding).
+    fn trusts_file(&self, leases: &Leases) -> bool {
         self.new_cluster != Some(false) || leases.plants.has(Plant::JoiningNodeFounds)
     }
 
-    /// Whether this node is active, or hears an active node with its list. Without the latter, a node that two clusters
-    /// name would alternate between them during its silence.
-    fn is_list_active(&self, now: Instant, leases: &Leases) -> bool {
-        let mut peers = self.peers.keys().filter_map(|node| self.peer(now, *node));
-        leases.is_active(now)
-            || !self.is_removed() && peers.any(|peer| peer.is_active() && peer.list == self.name)
+    /// Whether this node is active, or hears an active node with its list.
+    fn is_own_list_active(&self, now: Instant, leases: &Leases) -> bool {
+        if leases.is_active(now) {
+            return true;
+        }
+
+        // Peers count too. Otherwise a node that two clusters name would alternate between them during its silence.
+        !self.is_removed()
+            && self.running_peers(now).any(|(_, peer)| peer.is_active() && peer.list_name == self.name)
     }
 }
 
-/// Orders clusters by age. Those without an identity come later, and uncommitted lists last, by name.
-fn is_older(one: &NodeList, other: &NodeList) -> bool {
-    let age = |list: &NodeList| {
-        let identity = list.identity.filter(|_| list.is_committed());
-        (!list.is_committed(), identity.is_none(), identity, list.name())
-    };
-    age(one) < age(other)
+fn is_committed_pair(list: &NodeList, partners: &[IpAddr; 2]) -> bool {
+    list.is_committed() && list.is_pair() && list.has_voters(partners)
+}
+
+/// Whether the cluster of `list` is older than that of `other`. All nodes agree on this order, so only one side yields.
+fn is_older(list: &NodeList, other: &NodeList) -> bool {
+    Seniority::of(list) < Seniority::of(other)
+}
+
+/// Orders clusters from the oldest to the youngest. The lists' names break ties.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Seniority {
+    WithIdentity { identity: Identity, name: u64 },
+    WithoutIdentity { name: u64 },
+    Uncommitted { name: u64 },
+}
+
+impl Seniority {
+    fn of(list: &NodeList) -> Self {
+        let name = list.name();
+        if !list.is_committed() {
+            return Self::Uncommitted { name };
+        }
+
+        match list.identity {
+            Some(identity) => Self::WithIdentity { identity, name },
+            None => Self::WithoutIdentity { name },
+        }
+    }
 }

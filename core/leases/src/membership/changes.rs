@@ -1,7 +1,16 @@
-//! The leader's part: which list to propose next, and when it is committed.
+//! The leader's part in a change of the nodes: which list to propose next, and when that list is committed.
 //!
-//! A change first marks the nodes: new ones join without a vote, and leaving ones are drained. Then each list promotes
-//! or removes one node.
+//! A change first marks the nodes: new ones join without a vote, and leaving ones are drained of their addresses. Then
+//! each further list promotes one node to a voter, or removes one.
+//!
+//! Three rules keep every two majorities that can grant leases intersecting:
+//!
+//! 1. A list changes at most one vote, and is committed only once majorities of its own voters and of the previous
+//!    list's have acknowledged it.
+//! 2. After a commit, the leader proposes no further change until all leases that the old voters granted have expired.
+//! 3. A leader's first list changes no vote. It supersedes whatever earlier leaders have proposed.
+//!
+//! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has its additional rules.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -12,8 +21,8 @@ use standin_base::time::{Duration, Instant};
 
 use super::adoption::Adoption;
 use super::{MISMATCH_GRACE, Membership, nodes_digest};
-use crate::message::Message;
-use crate::node_list::{Identity, ListVersion, NODES_MAX, NodeList};
+use crate::message::{Message, Term};
+use crate::node_list::{ListVersion, NODES_MAX, NodeList};
 use crate::{Effect, Leases, Member, Plant};
 
 /// How long the leader waits for the remaining live voters once it has both majorities, so that a voter with a slow disk
@@ -25,7 +34,9 @@ const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Proposal {
     list: NodeList,
+    /// The nodes that have stored its version, possibly including this one.
     acknowledged_by: SortedSet<IpAddr>,
+    /// When it was first proposed.
     since: Instant,
 }
 
@@ -34,144 +45,69 @@ impl Proposal {
         self.list.made
     }
 
-    pub(super) fn acknowledged(&mut self, by: IpAddr, version: ListVersion) {
-        if version == self.list.made {
-            self.acknowledged_by.insert(by);
+    /// Counts a node's acknowledgement, unless it is for another proposal.
+    pub(super) fn record_acknowledgement(&mut self, node: IpAddr, version: ListVersion) {
+        if version == self.version() {
+            self.acknowledged_by.insert(node);
         }
+    }
+
+    fn is_acknowledged_by(&self, node: IpAddr) -> bool {
+        self.acknowledged_by.contains(&node)
+    }
+
+    /// Whether this proposal was made in `term`, and has the nodes and the quorum of `wanted`.
+    fn proposes(&self, wanted: &NodeList, term: Term) -> bool {
+        self.version().term == term
+            && self.list.two_node_rule == wanted.two_node_rule
+            && self.list.iter().eq(wanted.iter())
     }
 }
 
 impl Membership {
-    /// One round of the leader. A proposal that is no longer wanted is dropped: only its proposer could commit it.
+    /// One round of the leader: proposes the next list, and repeats or commits that proposal.
     pub(super) fn lead(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
-        if let Some(digest) = self.outvoted_by(now) {
-            // A node with the new configuration takes over: this node may not even be in it.
-            let has_it = |member: &Member| {
-                self.list.get(*member).is_some_and(|entry| self.digest_of(now, entry.address) == Some(digest))
-            };
-            return leases.transfer_leadership_among(now, has_it, out);
+        if let Some(digest) = self.poll_outvoted(now) {
+            // A node with the prevailing configuration takes over, because that may not even name this node.
+            leases.transfer_leadership_among(now, |member| self.has_configuration(now, *member, digest), out);
+            return;
         }
-        // The list that begins a pair changes no voter, so it need not wait for earlier leases.
-        let wanted = (leases.voters_are_settled(now) || self.awaits_pair())
-            .then(|| self.next_list(now, leases, out))
-            .flatten();
-        let Some(mut list) = wanted.filter(|_| leases.leads()) else { return self.proposal = None };
-        list.set_two_node_rule(self.is_pair_under(&list, leases));
-        let term = leases.term();
-        let is_running = |proposal: &Proposal| {
-            proposal.list.made.term == term
-                && proposal.list.two_node_rule == list.two_node_rule
-                && proposal.list.iter().eq(list.iter())
+
+        let Some(wanted) = self.wanted_list(now, leases, out) else {
+            // Dropping a proposal is safe, because only its proposer could commit it.
+            self.proposal = None;
+            return;
         };
-        if !self.proposal.as_ref().is_some_and(is_running) {
-            let last = self.list.made.max(self.promised);
-            list.made = ListVersion {
-                term,
-                number: if last.term == term { last.number.saturating_add(1) } else { 0 },
-            };
-            list.identity = list.identity.or_else(|| Some(Identity::of_first(&list)));
-            self.proposal =
-                Some(Proposal { list: list.clone(), acknowledged_by: SortedSet::new(), since: now });
-            self.accept(now, (&list, self.me), leases, out);
+
+        let term = leases.term();
+        let is_proposed = self.proposal.as_ref().is_some_and(|proposal| proposal.proposes(&wanted, term));
+        if !is_proposed {
+            self.propose(now, wanted, leases, out);
         }
         self.acknowledge(now, leases, out);
         self.drive_proposal(now, leases, out);
     }
 
-    /// Commits the proposal if enough nodes have acknowledged it, and else sends it to the others.
-    fn drive_proposal(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
-        let Some(Proposal { list, acknowledged_by, since }) = &self.proposal else { return };
-        let has = |node: IpAddr| acknowledged_by.contains(&node);
-        // The voters among the leaving nodes are needed too, although the proposal may omit them.
-        let missing = || self.list.iter().map(|(_, entry)| entry.address).filter(|node| !has(*node));
-        let mut promoted = list.voter_addresses().filter(|node| !self.list.is_voter(*node));
-        let is_waiting = || missing().any(|node| self.list.is_voter(node) && self.can_store(now, node));
-        let delays_takeover = list.voters().count() > 2 && self.awaits_takeover(now, leases);
-        if self.has_both_majorities(list, leases, has)
-            && !delays_takeover
-            && promoted.all(has)
-            && (now.since(*since) >= SLOW_DISK_WAIT || !is_waiting())
-        {
-            let list = list.clone();
-            drop(promoted);
-            let removed_partner =
-                self.list.voter_addresses().find(|node| self.is_pair && list.find(*node).is_none());
-            self.activate(now, list, Adoption::Later, leases, out);
-            if let Some(partner) = removed_partner {
-                // It gets no more heartbeats, and would take over while this node's next lease is running.
-                self.send_list(partner, out);
-            }
-            return self.hasten_pair();
+    /// The list that this node wants to commit now, if any. Its version is not set yet.
+    fn wanted_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
+        // Rule 2. The list that begins a pair changes no voter, so it need not wait for earlier leases.
+        if !leases.voters_are_settled(now) && !self.awaits_pair() {
+            return None;
         }
-        let message = || Message::Nodes { list: Box::new(list.clone()), in_use: false };
-        out.extend(missing().filter(|node| *node != self.me).map(|node| Effect::Tell(node, message())));
-    }
 
-    /// Whether the nodes that `count` are a majority of both the committed voters and those of `next`. A pair's rule
-    /// applies here too, or a survivor could not replace its dead partner. But a pair [needs more](Self::may_end_pair) to grow.
-    fn has_both_majorities(&self, next: &NodeList, leases: &Leases, counts: impl Fn(IpAddr) -> bool) -> bool {
-        let has_majority = |list: &NodeList| {
-            let is_pair = self.is_pair && list.has_same_voters(&self.list);
-            let needed = match list.voters().count() {
-                2 if is_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair) => 1,
-                voters => voters / 2 + 1,
-            };
-            list.voter_addresses().filter(|node| counts(*node)).count() >= needed
-        };
-        has_majority(&self.list) && has_majority(next) && self.may_end_pair(next, leases, &counts)
-    }
-
-    /// Whether a node runs, uses the committed list and has a working disk.
-    fn can_store(&self, now: Instant, node: IpAddr) -> bool {
-        if node == self.me {
-            return !self.storage.has_failed();
+        // Instead of choosing a list, this node may hand over its leadership.
+        let mut list = self.next_list(now, leases, out)?;
+        if !leases.leads() {
+            return None;
         }
-        self.peer(now, node).is_some_and(|peer| peer.list == self.name && !peer.says.storage_failed)
-    }
 
-    /// Whether a majority of the committed voters has this node's configuration. In a pair one suffices if the other is
-    /// down.
-    pub(super) fn majority_agrees(&self, now: Instant) -> bool {
-        let digests = || self.list.voter_addresses().map(|voter| self.digest_of(now, voter));
-        let agreeing = digests().filter(|digest| *digest == Some(self.configured_digest)).count();
-        agreeing > digests().count() / 2 || self.is_pair && digests().any(|digest| digest.is_none())
-    }
-
-    /// Another configuration that has prevailed for the grace period: a majority of the voters has it, or the committed
-    /// list is on its way there and all staying nodes that run have it.
-    fn outvoted_by(&mut self, now: Instant) -> Option<u32> {
-        let is_other = |digest: &u32| *digest != 0 && *digest != self.configured_digest;
-        let differs = self.peers.values().any(|peer| is_other(&peer.says.configured));
-        // A leader that can go on does so. Else it and a majority of leaving nodes would take turns for ever.
-        let can_go_on = || {
-            self.all_configured_agree(now)
-                && (self.list.matches(&self.configured) || self.majority_agrees(now))
-        };
-        let prevailing = (differs && !can_go_on()).then(|| {
-            let digests = || self.list.voter_addresses().filter_map(|voter| self.digest_of(now, voter));
-            let majority = self.list.voters().count() / 2 + 1;
-            let has_majority = |digest: &u32| digests().filter(|other| other == digest).count() >= majority;
-            let staying: Vec<IpAddr> =
-                self.list.iter().filter(|(_, entry)| entry.stays).map(|(_, entry)| entry.address).collect();
-            let is_shared = |digest: &u32| {
-                staying.iter().filter_map(|node| self.digest_of(now, *node)).all(|other| other == *digest)
-            };
-            let of_staying = Some(nodes_digest(&staying)).filter(is_shared);
-            digests().find(has_majority).filter(is_other).or(of_staying.filter(is_other))
-        });
-        let digest = prevailing.flatten();
-        self.outvoted_since = digest.and(self.outvoted_since.or(Some(now)));
-        digest.filter(|_| self.outvoted_since.is_some_and(|since| now.since(since) >= MISMATCH_GRACE))
-    }
-
-    /// Whether every running node that the configuration names has the same configuration.
-    fn all_configured_agree(&self, now: Instant) -> bool {
-        let mut digests = self.configured.iter().filter_map(|node| self.digest_of(now, *node));
-        digests.all(|digest| digest == self.configured_digest)
+        list.set_two_node_rule(self.is_pair_under(&list, leases));
+        Some(list)
     }
 
     /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now.
     fn next_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
+        // Before anything changes, the present nodes commit their first list, or what an older format did not store.
         if self.is_blank() || self.list.identity.is_none() || self.is_unstated_pair() {
             return Some(self.list.clone());
         }
@@ -179,54 +115,276 @@ impl Membership {
             return None;
         }
         if !self.list.matches(&self.configured) {
-            let mut list = self.list.clone();
-            list.set_configured(&self.configured);
-            let agreed = self.majority_agrees(now) || leases.plants.has(Plant::OneFileSuffices);
-            return (agreed && list.iter().count() <= NODES_MAX).then_some(list);
+            return self.list_with_marked_nodes(now, leases);
         }
         if self.awaits_pair() {
+            // The nodes stay as they are, and the caller adds the two-node rule.
             return Some(self.list.clone());
         }
-        let list = self.change_one_vote(now, leases);
-        let others_stay = || self.list.iter().all(|(_, entry)| entry.stays || entry.address == self.me);
-        if list.is_none() && !self.stays() && others_stay() {
-            // The next leader removes this node.
-            let staying =
-                |member: &Member| self.list.get(*member).is_some_and(|entry| entry.stays && entry.votes);
-            leases.transfer_leadership_among(now, staying, out);
+
+        let Some(changed) = self.change_one_vote(now, leases) else {
+            self.hand_over_if_last_to_leave(now, leases, out);
+            return None;
+        };
+
+        // Rule 3: a leader's first list changes no vote.
+        let has_own_list = self.list.made.term == leases.term();
+        if has_own_list { Some(changed) } else { Some(self.list.clone()) }
+    }
+
+    /// The list that begins a change: it adds the new nodes without a vote, and marks the unconfigured ones as leaving.
+    fn list_with_marked_nodes(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
+        if !self.majority_agrees(now) && !leases.plants.has(Plant::OneFileSuffices) {
+            return None;
         }
-        // A leader's first list changes no vote.
-        list.map(|list| if self.list.made.term == leases.term() { list } else { self.list.clone() })
+
+        let mut list = self.list.clone();
+        list.set_configured(&self.configured);
+        (list.iter().count() <= NODES_MAX).then_some(list)
+    }
+
+    /// A leader never removes itself. Once it is the only leaving node, it lets the next leader do that.
+    fn hand_over_if_last_to_leave(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let others_stay = self.list.iter().all(|(_, entry)| entry.stays || entry.address == self.me);
+        if others_stay && !self.stays() {
+            leases.transfer_leadership_among(now, |member| self.is_staying_voter(*member), out);
+        }
+    }
+
+    fn is_staying_voter(&self, member: Member) -> bool {
+        self.list.get(member).is_some_and(|entry| entry.stays && entry.votes)
     }
 
     /// The committed list with one node promoted or removed, such that it can be committed now.
     fn change_one_vote(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
-        let joining = || self.list.iter().filter(|(_, entry)| entry.stays && !entry.votes);
-        let leaving = || self.list.iter().filter(|(_, entry)| !entry.stays && entry.address != self.me);
-        let is_running = |node: IpAddr| self.peer(now, node).is_some();
-        // Adding comes first. A new node that cannot get its vote yet holds up only the last three old ones.
-        let may_remove = joining().next().is_none()
-            || self.list.voters().count() > 3
-            || leases.plants.has(Plant::AnyTwoVotersAreAPair);
-        let without_vote = leaving().filter(|(_, entry)| !entry.votes);
-        let ready = joining().filter(|(_, entry)| self.can_store(now, entry.address));
-        let dead =
-            leaving().filter(|(member, entry)| !is_running(entry.address) && leases.is_expired(*member));
-        let drained = leaving()
-            .filter(|(member, entry)| leases.is_drained(*member) && !self.retained.contains(&entry.address));
-        let steps = without_vote.chain(ready).chain(dead.chain(drained).filter(|_| may_remove));
-        let mut lists = steps.map(|(member, entry)| {
+        for member in self.nodes_to_change(now, leases) {
             let mut list = self.list.clone();
-            if entry.stays {
+            if self.list.get(member).is_some_and(|entry| entry.stays) {
                 list.promote(member);
             } else {
                 list.remove(member);
             }
-            list
-        });
-        lists.find(|list| {
-            self.has_both_majorities(list, leases, |node| self.can_store(now, node))
-                || leases.plants.has(Plant::ProposalCountsAtAStart)
-        })
+
+            let can_commit = self.has_both_majorities(&list, leases, |node| self.can_store(now, node));
+            if can_commit || leases.plants.has(Plant::ProposalCountsAtAStart) {
+                return Some(list);
+            }
+        }
+        None
+    }
+
+    /// The nodes that are ready to be promoted or removed, in the order in which the leader prefers them.
+    fn nodes_to_change(&self, now: Instant, leases: &Leases) -> Vec<Member> {
+        let mut members = Vec::new();
+
+        // Removing a non-voter changes no majority.
+        for (member, entry) in self.list.leaving() {
+            if entry.address != self.me && !entry.votes {
+                members.push(member);
+            }
+        }
+        for (member, entry) in self.list.joining() {
+            if self.can_store(now, entry.address) {
+                members.push(member);
+            }
+        }
+
+        // Adding comes first. But a new node that cannot get its vote yet holds up only the last three old voters.
+        let may_remove_voter = self.list.joining().next().is_none()
+            || self.list.voters().count() > 3
+            || leases.plants.has(Plant::AnyTwoVotersAreAPair);
+        if !may_remove_voter {
+            return members;
+        }
+
+        // A voter is removed only when it can hold no address: its lease has expired, or it has released them all.
+        for (member, entry) in self.list.leaving() {
+            let is_other = entry.address != self.me;
+            if is_other && self.peer(now, entry.address).is_none() && leases.is_expired(member) {
+                members.push(member);
+            }
+        }
+        for (member, entry) in self.list.leaving() {
+            let is_other = entry.address != self.me;
+            if is_other && leases.is_drained(member) && !self.retained.contains(&entry.address) {
+                members.push(member);
+            }
+        }
+        members
+    }
+
+    /// Gives `list` the next version, and makes it this node's proposal in place of any earlier one.
+    fn propose(&mut self, now: Instant, mut list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let term = leases.term();
+        let latest = self.latest_version();
+        let number = if latest.term == term { latest.number.saturating_add(1) } else { 0 };
+        list.made = ListVersion { term, number };
+        list.ensure_identity();
+
+        self.proposal = Some(Proposal { list: list.clone(), acknowledged_by: SortedSet::new(), since: now });
+
+        // The leader stores its promise like any other node before its own acknowledgement counts.
+        self.accept(now, self.me, &list, leases, out);
+    }
+
+    /// Commits the proposal if enough nodes have acknowledged it, and otherwise sends it to those that have not.
+    fn drive_proposal(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let Some(proposal) = &self.proposal else { return };
+
+        if self.may_commit(now, proposal, leases) {
+            let list = proposal.list.clone();
+            self.commit(now, list, leases, out);
+            return;
+        }
+
+        for node in self.yet_to_acknowledge(proposal) {
+            if node != self.me {
+                let list = Box::new(proposal.list.clone());
+                out.push(Effect::Tell(node, Message::Nodes { list, in_use: false }));
+            }
+        }
+    }
+
+    /// The nodes that have not acknowledged a proposal. They are taken from the committed list, because a leaving voter
+    /// is needed too, although the proposal may omit it.
+    fn yet_to_acknowledge(&self, proposal: &Proposal) -> impl Iterator<Item = IpAddr> {
+        self.list.iter().map(|(_, entry)| entry.address).filter(|node| !proposal.is_acknowledged_by(*node))
+    }
+
+    fn may_commit(&self, now: Instant, proposal: &Proposal, leases: &Leases) -> bool {
+        // Rule 1.
+        if !self.has_both_majorities(&proposal.list, leases, |node| proposal.is_acknowledged_by(node)) {
+            return false;
+        }
+
+        // Ending a pair now would delay the takeover from a silent partner.
+        if proposal.list.voters().count() > 2 && self.awaits_takeover(now, leases) {
+            return false;
+        }
+
+        // A node gets its vote only after its own acknowledgement, which shows that it is ready to grant.
+        let mut promoted = proposal.list.voter_addresses().filter(|node| !self.list.is_voter(*node));
+        if !promoted.all(|node| proposal.is_acknowledged_by(node)) {
+            return false;
+        }
+
+        let awaits_slow_voter = self
+            .yet_to_acknowledge(proposal)
+            .any(|node| self.list.is_voter(node) && self.can_store(now, node));
+        !awaits_slow_voter || now.since(proposal.since) >= SLOW_DISK_WAIT
+    }
+
+    /// Switches to the proposed list. The other nodes learn of the commit from the name in this node's next message.
+    fn commit(&mut self, now: Instant, list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        let removed_partner = if self.is_pair {
+            self.list.voter_addresses().find(|voter| list.find(*voter).is_none())
+        } else {
+            None
+        };
+
+        self.activate(now, list, Adoption::Later, leases, out);
+
+        if let Some(partner) = removed_partner {
+            // The partner gets no more heartbeats, and would take over while this node's next lease is running.
+            self.send_list(partner, out);
+        }
+        self.hasten_pair();
+    }
+
+    /// Whether the nodes for which `counts` is true are a quorum of both the committed voters and those of `next`.
+    /// A pair [needs more](Self::may_end_pair) to grow.
+    fn has_both_majorities(&self, next: &NodeList, leases: &Leases, counts: impl Fn(IpAddr) -> bool) -> bool {
+        self.has_quorum(&self.list, leases, &counts)
+            && self.has_quorum(next, leases, &counts)
+            && self.may_end_pair(next, leases, &counts)
+    }
+
+    /// Whether the nodes for which `counts` is true are a quorum of the voters of `list`.
+    fn has_quorum(&self, list: &NodeList, leases: &Leases, counts: impl Fn(IpAddr) -> bool) -> bool {
+        // The two-node rule applies to changes too. Otherwise a survivor could not replace its dead partner.
+        let is_current_pair = self.is_pair && list.has_same_voters(&self.list);
+        let one_suffices =
+            list.voters().count() == 2 && (is_current_pair || leases.plants.has(Plant::AnyTwoVotersAreAPair));
+        let needed = if one_suffices { 1 } else { list.majority() };
+
+        list.voter_addresses().filter(|voter| counts(*voter)).count() >= needed
+    }
+
+    /// Whether a node can acknowledge a proposal: it runs, uses the committed list and has a working disk.
+    fn can_store(&self, now: Instant, node: IpAddr) -> bool {
+        if node == self.me {
+            return !self.storage.has_failed();
+        }
+        self.peer_with_same_list(now, node).is_some_and(|peer| !peer.advertisement.storage_failed)
+    }
+
+    /// Whether a majority of the committed voters has this node's configuration. In a pair one suffices if the other is
+    /// down.
+    pub(super) fn majority_agrees(&self, now: Instant) -> bool {
+        if self.majority_has(now, self.configured_digest) {
+            return true;
+        }
+        self.is_pair && self.list.voter_addresses().any(|voter| self.digest_of(now, voter).is_none())
+    }
+
+    /// Whether a majority of the committed voters runs with the configuration that has this digest.
+    fn majority_has(&self, now: Instant, digest: u32) -> bool {
+        let voters = self.list.voter_addresses().filter(|voter| self.digest_of(now, *voter) == Some(digest));
+        voters.count() >= self.list.majority()
+    }
+
+    /// Whether every running node that the configuration names has the same configuration.
+    fn all_configured_agree(&self, now: Instant) -> bool {
+        !self.configured.iter().any(|node| self.disagrees(now, *node))
+    }
+
+    /// Whether a listed node runs with the configuration that has this digest.
+    fn has_configuration(&self, now: Instant, member: Member, digest: u32) -> bool {
+        self.list.get(member).is_some_and(|entry| self.digest_of(now, entry.address) == Some(digest))
+    }
+
+    /// Tracks for how long another configuration has prevailed, and returns its digest once the grace period is over.
+    fn poll_outvoted(&mut self, now: Instant) -> Option<u32> {
+        let Some(digest) = self.prevailing_configuration(now) else {
+            self.outvoted_since = None;
+            return None;
+        };
+
+        let since = *self.outvoted_since.get_or_insert(now);
+        (now.since(since) >= MISMATCH_GRACE).then_some(digest)
+    }
+
+    /// The digest of another configuration that the cluster should follow instead of this node's, if there is one.
+    fn prevailing_configuration(&self, now: Instant) -> Option<u32> {
+        if !self.peers.values().any(|peer| self.is_other_configuration(peer.advertisement.configured)) {
+            return None;
+        }
+
+        // A leader that can go on does so. Otherwise it and a majority of leaving nodes would take turns for ever.
+        let can_go_on = self.all_configured_agree(now)
+            && (self.list.matches(&self.configured) || self.majority_agrees(now));
+        if can_go_on {
+            return None;
+        }
+
+        // A configuration prevails if a majority of the voters has it.
+        let mut digests = self.list.voter_addresses().filter_map(|voter| self.digest_of(now, voter));
+        if let Some(digest) = digests.find(|digest| self.majority_has(now, *digest))
+            && self.is_other_configuration(digest)
+        {
+            return Some(digest);
+        }
+
+        // It also prevails if the committed list is on its way there, and all staying nodes that run have it.
+        let staying: Vec<IpAddr> = self.list.staying_addresses().collect();
+        let target = nodes_digest(&staying);
+        let is_shared =
+            staying.iter().filter_map(|node| self.digest_of(now, *node)).all(|digest| digest == target);
+        (is_shared && self.is_other_configuration(target)).then_some(target)
+    }
+
+    /// Whether a digest is that of another configuration than this node's. A heartbeat without a digest has 0.
+    const fn is_other_configuration(&self, digest: u32) -> bool {
+        digest != 0 && digest != self.configured_digest
     }
 }

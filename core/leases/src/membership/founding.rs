@@ -1,8 +1,10 @@
-//! When a node without a committed list may vote, and so help to found a cluster.
+//! When a *blank* node, which has no committed list, may vote, and so help to found a cluster.
 //!
-//! Such a node cannot tell a host that is not installed yet from one that serves out of its reach. So with three or more
-//! nodes it abstains until it has heard all of them, and none has a list. A single node and a pair are a quorum alone, and
-//! do not wait.
+//! Such a node cannot tell a host that is not installed yet from one that serves out of its reach. If it voted in the
+//! second case, two clusters could serve the same addresses. So with three or more nodes it abstains until it has heard
+//! all of them, and none has a list. A single node and a pair are a quorum alone, and do not wait.
+//!
+//! The option `new-cluster` overrides this in either direction: see [`Membership::set_new_cluster`].
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -20,15 +22,16 @@ const REPORT_AFTER: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Founding {
-    /// See [`Membership::set_founders`].
+    /// Nodes that are known to be blank without being heard: see [`Membership::set_founders`].
     founders: Vec<IpAddr>,
-    /// All nodes of the list have been heard without a committed one. The founding goes on if one of them is lost.
+    /// Whether all nodes of the list have been heard blank at once. The founding goes on if one of them is lost later.
     has_heard_all: bool,
+    /// Whether [`Membership::take_missing_founders`] has returned nodes for this list.
     is_reported: bool,
 }
 
 impl Founding {
-    /// The node has switched to another list, so what it has heard no longer counts.
+    /// Forgets what the node has heard and reported, because it has switched to another list.
     pub(super) const fn restart(&mut self) {
         self.has_heard_all = false;
         self.is_reported = false;
@@ -61,10 +64,13 @@ impl Membership {
     /// The nodes that keep this one from founding a cluster: it does not hear them, or they have a list.
     #[must_use]
     pub fn missing_founders(&self, now: Instant, leases: &Leases) -> Vec<IpAddr> {
-        if !self.is_blank() || self.only_joins() || self.may_found() || leases.is_active(now) {
+        let waits_for_founders =
+            self.is_blank() && !self.only_joins() && !self.may_found() && !leases.is_active(now);
+        if !waits_for_founders {
             return Vec::new();
         }
-        self.list.voter_addresses().filter(|node| !self.is_heard_blank(now, *node)).collect()
+
+        self.list.voter_addresses().filter(|voter| !self.is_heard_blank(now, *voter)).collect()
     }
 
     /// The [missing founders](Self::missing_founders), once for each list, and only after a grace period.
@@ -74,24 +80,30 @@ impl Membership {
         }
 
         let missing = self.missing_founders(now, leases);
-        self.founding.is_reported = !missing.is_empty();
-        self.founding.is_reported.then_some(missing)
+        if missing.is_empty() {
+            return None;
+        }
+        self.founding.is_reported = true;
+        Some(missing)
     }
 
     /// Whether this node, which is blank, may found a cluster of the nodes of its list.
     pub(super) fn may_found(&self) -> bool {
-        // It could accept a proposal only while it was permitted to found, so a restart does not interrupt that.
+        if let Some(is_allowed) = self.new_cluster {
+            return is_allowed;
+        }
+
+        // This node could accept a proposal only while it was permitted to found. Its promise is stored, so a restart
+        // does not interrupt the founding.
         let has_begun = self.promised != ListVersion::default();
 
-        self.new_cluster.unwrap_or_else(|| {
-            self.list.voters().count() < 3
-                || self.founding.has_heard_all
-                || self.list.has_voters(&self.founding.founders)
-                || has_begun
-        })
+        self.list.voters().count() < 3
+            || self.founding.has_heard_all
+            || self.list.has_voters(&self.founding.founders)
+            || has_begun
     }
 
-    /// The same, unless a planted bug lets it vote anyway.
+    /// Whether this node, which is blank, votes: it [may found a cluster](Self::may_found), or a planted bug lets it.
     pub(super) fn votes_while_blank(&self, leases: &Leases) -> bool {
         let plant = if self.only_joins() { Plant::JoiningNodeFounds } else { Plant::MajorityFounds };
         self.may_found() || leases.plants.has(plant)
@@ -103,28 +115,28 @@ impl Membership {
             return;
         }
 
-        if self.list.voter_addresses().all(|node| self.is_heard_blank(now, node)) {
+        if self.list.voter_addresses().all(|voter| self.is_heard_blank(now, voter)) {
             self.founding.has_heard_all = true;
-        } else if self.received.values().any(|(list, _)| list.is_committed()) {
+        } else if self.received.values().any(|received| received.list.is_committed()) {
             self.founding.has_heard_all = false;
         }
     }
 
-    /// Whether a node's recent heartbeat shows that it is in no cluster.
+    /// Whether a node's recent heartbeat shows this blank node that the other is in no cluster either.
     fn is_heard_blank(&self, now: Instant, node: IpAddr) -> bool {
         if node == self.me {
             return true;
         }
         let Some(peer) = self.peer(now, node) else { return false };
-        if peer.list == self.name {
+
+        // A name covers the list's version, so a node that uses this node's list is blank too.
+        if peer.list_name == self.name {
             return true;
         }
 
-        // Its file differs. With a lease, it is about to found a cluster of those other nodes.
-        let is_blank = self
-            .received
-            .get(&node)
-            .is_some_and(|(list, _)| list.name() == peer.list && !list.is_committed());
-        is_blank && !peer.leased
+        // The node's configuration differs, so only its list can show that it is blank. If it has a lease, it is about
+        // to found a cluster of other nodes.
+        let Some(received) = self.received.get(&node) else { return false };
+        received.list.name() == peer.list_name && !received.list.is_committed() && !peer.leased
     }
 }

@@ -1,5 +1,8 @@
 //! A stored list without a checksum, which may have lost its last lines.
 //!
+//! Releases before file format 4 wrote no checksum. A list that was cut has fewer voters, so its node could take itself
+//! for a quorum while the real majority serves too.
+//!
 //! A node stores such a list again, with a checksum, unless it is *in doubt*: the configuration names nodes that the list
 //! lacks. Then either the cluster is growing, or the file was cut, and only other nodes can tell. A node in doubt adopts
 //! the whole list if one sends it. Until it knows, it does not serve on its own vote alone.
@@ -12,13 +15,16 @@ use super::Membership;
 use crate::node_list::NodeList;
 
 impl Membership {
-    /// This node starts with a list that has no checksum.
+    /// Decides whether the list without a checksum, with which this node starts, is in doubt.
     pub(super) fn resume_older_list(&mut self) {
-        // The identity has the name of a cluster's first list, which serves as its checksum.
-        let is_first = self.list.identity.is_some_and(|identity| identity.first_list == self.name);
-        self.is_in_doubt = !is_first && self.unlisted().next().is_some();
-        if !self.is_in_doubt {
-            self.storage.invalidate();
+        // The identity has the name of a cluster's first list, which serves as a checksum for that list.
+        let is_whole_first_list = self.list.identity.is_some_and(|identity| identity.first_list == self.name);
+        let lacks_configured_node = self.unlisted_nodes().next().is_some();
+
+        if lacks_configured_node && !is_whole_first_list {
+            self.is_in_doubt = true;
+        } else {
+            self.trust_stored_list();
         }
     }
 
@@ -28,29 +34,36 @@ impl Membership {
             return;
         }
 
-        let has_same_list = |node: &IpAddr| self.peer(now, *node).is_some_and(|peer| peer.list == self.name);
-        let have_all_answered = self.unlisted().all(|node| self.received.contains_key(&node));
-        if have_all_answered || self.configured.iter().any(has_same_list) {
-            self.is_in_doubt = false;
-            self.storage.invalidate();
+        let is_confirmed = self.configured.iter().any(|node| self.peer_with_same_list(now, *node).is_some());
+        let all_have_answered = self.unlisted_nodes().all(|node| self.received.contains_key(&node));
+        if is_confirmed || all_have_answered {
+            self.trust_stored_list();
         }
     }
 
-    /// Whether the list is in doubt, and makes this node a quorum by itself. A stated pair has lost no voter.
+    /// Takes the list for whole, and has it stored again with a checksum.
+    const fn trust_stored_list(&mut self) {
+        self.is_in_doubt = false;
+        self.storage.invalidate();
+    }
+
+    /// Whether the list is in doubt, and makes this node a quorum by itself.
     pub(super) fn doubts_own_quorum(&self) -> bool {
+        // A file that states the two-node rule was written for two voters, so it has lost none.
         self.is_in_doubt && (self.list.voters().count() == 1 || self.is_unstated_pair())
     }
 
-    /// Whether this node's list is what is left of `whole` after a cut.
+    /// Whether this node's list is what is left of `whole` after a cut: the same version, with only its first nodes.
     pub(super) fn is_cut_from(&self, whole: &NodeList) -> bool {
-        let count = self.list.iter().count();
+        let own_length = self.list.iter().count();
         self.is_in_doubt
             && whole.made == self.list.made
-            && whole.iter().count() > count
-            && whole.iter().take(count).eq(self.list.iter())
+            && whole.iter().count() > own_length
+            && whole.iter().take(own_length).eq(self.list.iter())
     }
 
-    fn unlisted(&self) -> impl Iterator<Item = IpAddr> {
+    /// The configured nodes that the list lacks.
+    fn unlisted_nodes(&self) -> impl Iterator<Item = IpAddr> {
         self.configured.iter().copied().filter(|node| self.list.find(*node).is_none())
     }
 }

@@ -1,7 +1,11 @@
-//! Contact with a second cluster for the same addresses, which hosts without a stored list may found.
+//! Contact with a *rival*: a second cluster for the same addresses, which hosts without a stored list may found.
 //!
-//! The older cluster prevails, since it has the clients. The contact may be one-sided: a host sends heartbeats only to
-//! the nodes of its own list. Then the node that receives them decides, and their sender obeys.
+//! The two clusters have their own majorities, so their leases cannot keep them apart. The rules here end such a split
+//! brain once the clusters hear each other, or keep the second one from being founded. The older cluster prevails, since
+//! it has the clients.
+//!
+//! The contact may be one-sided, because a host sends heartbeats only to the nodes of its own list. Then the node that
+//! receives them decides, and their sender obeys in [`Leases::handle_foreign`].
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -10,56 +14,86 @@ use core::net::IpAddr;
 use standin_base::time::Instant;
 
 use super::Membership;
+use super::heartbeats::Peer;
 use crate::message::{Message, Report};
 use crate::{Effect, Leases};
+
+/// Decides between two clusters that hold the same address: the greater one prevails. The fields are compared in order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Precedence {
+    has_identity: bool,
+    /// The earlier founding prevails.
+    founded: Reverse<u64>,
+    /// Only breaks ties.
+    list_name: u64,
+}
+
+impl Precedence {
+    /// `founded` is 0 for a cluster without an identity.
+    const fn new(founded: u64, list_name: u64) -> Self {
+        Self { has_identity: founded != 0, founded: Reverse(founded), list_name }
+    }
+}
 
 impl Membership {
     /// Whether this node keeps an address that it holds together with `other`, whose message has just been
     /// [received](Self::receive) under the list named `name`.
     #[must_use]
     pub fn prevails_over(&self, now: Instant, other: IpAddr, name: u64) -> bool {
-        let rank = |founded: u64, name: u64| (founded != 0, Reverse(founded), name);
-        match self.heartbeat_of(now, other).filter(|peer| peer.list == name) {
-            // Within a cluster the latest forced quorum prevails: the other node is about to adopt it.
-            Some(peer)
-                if peer.says.founded == self.advertisement().founded
-                    && peer.generation != self.list.generation() =>
-            {
-                self.list.generation() > peer.generation
-            }
-            Some(peer) => rank(self.advertisement().founded, self.name) > rank(peer.says.founded, name),
-            None => false,
+        // Without a heartbeat under that list, this node cannot compare the clusters, and leaves the decision to the other.
+        let Some(rival) = self.peer_or_stranger(now, other).filter(|peer| peer.list_name == name) else {
+            return false;
+        };
+
+        // Within a cluster the latest forced quorum prevails: the other side is about to adopt it.
+        let is_same_cluster = rival.advertisement.founded == self.founded();
+        if is_same_cluster && rival.generation != self.list.generation() {
+            return self.list.generation() > rival.generation;
         }
+
+        Precedence::new(self.founded(), self.name) > Precedence::new(rival.advertisement.founded, name)
     }
 
-    /// Answers for the whole cluster when a host that it does not list sends a heartbeat: no other node may hear it.
+    /// Answers the heartbeat of another cluster's host that the list does not name. This node speaks for its whole
+    /// cluster, because it may be the only one that hears that host.
     pub(super) fn answer_rival(
         &self,
         now: Instant,
-        (from, name, founded): (IpAddr, u64, u64),
+        from: IpAddr,
+        sender: &Peer,
         report: &Report,
         leases: &Leases,
         out: &mut Vec<Effect>,
     ) {
-        let own = self.advertisement().founded;
-        if own == 0 || own == founded || self.is_removed() || self.list.find(from).is_some() {
+        let is_in_cluster = self.founded() != 0 && !self.is_removed();
+        let is_rival = sender.advertisement.founded != self.founded() && self.list.find(from).is_none();
+        if !is_in_cluster || !is_rival {
             return;
         }
+
+        // The leases handle a conflict over this node's own addresses. This one is over those of its peers.
         if leases.peers.any_holds(now, leases.timing.lease, &report.lists().holds) {
-            if self.prevails_over(now, from, name) {
+            if self.prevails_over(now, from, sender.list_name) {
                 out.push(Effect::Tell(from, Message::Over { life: report.life }));
             }
-        } else if founded == 0 && self.hears_own_majority(now) && !leases.defers_to_foreign_list(now) {
-            // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile.
+            return;
+        }
+
+        // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile.
+        let sender_has_no_cluster = sender.advertisement.founded == 0;
+        if sender_has_no_cluster && self.hears_own_majority(now) && !leases.defers_to_foreign_list(now) {
             out.push(Effect::Tell(from, Message::ServedElsewhere { by_sender: true }));
         }
     }
 
+    /// Whether a majority of the voters, counting this node, runs with this node's list and is willing to vote.
     pub(super) fn hears_own_majority(&self, now: Instant) -> bool {
-        let uses_list = |voter: &IpAddr| {
-            *voter == self.me
-                || self.peer(now, *voter).is_some_and(|peer| peer.list == self.name && !peer.says.abstains)
-        };
-        self.list.voter_addresses().filter(uses_list).count() > self.list.voters().count() / 2
+        let present =
+            self.list.voter_addresses().filter(|voter| *voter == self.me || self.will_vote(now, *voter));
+        present.count() >= self.list.majority()
+    }
+
+    fn will_vote(&self, now: Instant, voter: IpAddr) -> bool {
+        self.peer_with_same_list(now, voter).is_some_and(|peer| !peer.advertisement.abstains)
     }
 }

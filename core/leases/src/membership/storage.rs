@@ -1,4 +1,10 @@
-//! Storing the committed list and the promised version, one write at a time.
+//! Storing the committed list and the *promise*: the version of the latest proposal that this node has accepted.
+//!
+//! A node acknowledges a proposal only while the disk has both. So a restart can neither take it back to an earlier list
+//! than the one that it acknowledged under, nor make it accept an earlier proposal.
+//!
+//! The caller does the writing. It gets an [`Effect::Keep`], and reports the result with [`Membership::stored`] or
+//! [`Membership::store_failed`]. Only one write runs at a time, because two could end in either order.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -6,23 +12,26 @@ use alloc::vec::Vec;
 use standin_base::time::{Duration, Instant};
 
 use super::Membership;
+use crate::node_list::NodeList;
 use crate::{Effect, Leases, Plant};
 
 /// The pause after a failed write.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// How far the disk is behind this node's list and promise.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Storage {
-    /// The state has changed since the last write began, or that write has failed.
+    /// Whether the state has changed since the last write began, or that write has failed.
     dirty: bool,
-    /// The name of the list that is being written. Two writes at once could end in either order.
+    /// The name of the list that is being written.
     writing: Option<u64>,
     /// When the last write failed; `None` if it succeeded.
     failed_at: Option<Instant>,
 }
 
 impl Storage {
+    /// Notes that the state has to be written again.
     pub(super) const fn invalidate(&mut self) {
         self.dirty = true;
     }
@@ -32,45 +41,70 @@ impl Storage {
         !self.dirty && self.writing.is_none()
     }
 
+    /// Whether the last write has failed.
     pub(super) const fn has_failed(&self) -> bool {
         self.failed_at.is_some()
+    }
+
+    fn is_write_due(&self, now: Instant) -> bool {
+        let is_pausing = self.failed_at.is_some_and(|failed_at| now.since(failed_at) < RETRY_PAUSE);
+        self.dirty && self.writing.is_none() && !is_pausing
     }
 }
 
 impl Membership {
     /// Starts a write, if one is needed and possible.
     pub(super) fn store(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
-        let Storage { dirty, writing, failed_at } = &mut self.storage;
-        if !*dirty || writing.is_some() || failed_at.is_some_and(|at| now.since(at) < RETRY) {
+        if !self.storage.is_write_due(now) {
             return;
         }
+
+        let list = self.list_to_store(leases);
+        self.storage.dirty = false;
+        self.storage.writing = Some(list.name());
+        out.push(Effect::Keep(Box::new(list)));
+    }
+
+    /// The committed list, with the promise if that is later.
+    fn list_to_store(&self, leases: &Leases) -> NodeList {
+        // Of a proposal, only the version is stored. Its nodes must not count after a restart: it may never be committed.
         let mut list = match &self.accepted {
-            Some((proposal, _)) if leases.plants.has(Plant::ProposalCountsAtAStart) => proposal.clone(),
+            Some(accepted) if leases.plants.has(Plant::ProposalCountsAtAStart) => accepted.list.clone(),
             _ => self.list.clone(),
         };
         if self.promised > list.made {
             list.promised = self.promised;
         }
-        (*dirty, *writing) = (false, Some(list.name()));
-        out.push(Effect::Keep(Box::new(list)));
+        list
     }
 
     /// Reports that an [`Effect::Keep`] has completed: the list with this name is stored durably.
     pub fn stored(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
-        if self.storage.writing.take_if(|writing| *writing == name).is_some() {
-            self.storage.failed_at = None;
-            self.acknowledge(now, leases, out);
-            self.hasten_pair();
-            self.store(now, leases, out);
+        if self.storage.writing != Some(name) {
+            return;
         }
+
+        self.storage.writing = None;
+        self.storage.failed_at = None;
+        self.acknowledge(now, leases, out);
+        self.hasten_pair();
+
+        // The state may have changed again during the write.
+        self.store(now, leases, out);
     }
 
     /// Reports that an [`Effect::Keep`] has failed. This node acknowledges no proposal until a retry has succeeded.
     pub fn store_failed(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
         if leases.plants.has(Plant::FailedWriteIsAcknowledged) {
             self.stored(now, name, leases, out);
-        } else if self.storage.writing.take_if(|writing| *writing == name).is_some() {
-            (self.storage.dirty, self.storage.failed_at) = (true, Some(now));
+            return;
         }
+        if self.storage.writing != Some(name) {
+            return;
+        }
+
+        self.storage.writing = None;
+        self.storage.failed_at = Some(now);
+        self.storage.invalidate();
     }
 }

@@ -1,10 +1,14 @@
-//! How a pair, in which either of two voters is a quorum, begins and ends.
+//! How a pair begins and ends.
+//!
+//! A *pair* is two voters under the *two-node rule*: either of them is a quorum, and can grant itself a lease. Two quorums
+//! of a pair need not intersect, so the usual argument for a change of the voters does not hold. The rules here keep a node
+//! that still counts itself as a pair from serving beside a majority.
 //!
 //! # Beginning
 //!
-//! The list that leaves two of three voters does not begin that rule: a voter that missed its commit would still form a
-//! majority with the removed node. A further list does, which both acknowledge only once they have stored the former. Until then
-//! they need each other. The rule is part of the list, so it lasts until the voters change, whatever the configuration says.
+//! The list that leaves two of three voters does not begin the two-node rule: a voter that missed its commit would still form
+//! a majority with the removed node. A further list does, which both acknowledge only once they have stored the former. Until
+//! then they need each other. The rule is part of the list, so it lasts until the voters change, whatever the configuration says.
 //!
 //! # Ending
 //!
@@ -28,27 +32,31 @@ use crate::node_list::NodeList;
 use crate::timing::with_drift;
 use crate::{Leases, Member, Plant};
 
-/// Whether the node `me` follows the two-node rule under a list. A list that was stored in format 1 or 2 leaves
-/// that to the configuration.
+/// Whether the node `me` follows the two-node rule under a list.
 pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
-    list.is_voter(me) && (list.is_pair() || list.two_node_rule.is_none() && list.is_pair_of(configured))
+    // A list that was stored in format 1 or 2 does not state the rule, and leaves it to the configuration.
+    let is_configured_pair = list.two_node_rule.is_none() && list.is_pair_of(configured);
+    list.is_voter(me) && (list.is_pair() || is_configured_pair)
 }
 
+// Starting without beacons.
 impl Membership {
-    /// This node starts without beacons. If it has stored a pair, but its file names more nodes, those may have ended the pair
-    /// while it was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
+    /// Tells the membership, before the leases start, that this node has no beacons.
     ///
-    /// A file that only removes or replaces the partner causes no wait. To be called before the leases start.
+    /// If this node has stored a pair, but its configuration names more nodes, those may have ended the pair while it
+    /// was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
+    /// A configuration that only removes or replaces the partner causes no wait.
     pub const fn require_contact(&mut self) {
         self.awaits_contact = self.is_growing_pair();
     }
 
-    /// Ends that wait, because beacons have been switched on.
+    /// Ends the wait that [`require_contact`](Self::require_contact) has begun, because beacons have been switched on.
     pub const fn waive_contact(&mut self) {
         self.awaits_contact = false;
     }
 
-    /// Whether that wait lasts, or the like one of a node whose stored list may have been cut.
+    /// Whether this node takes no lease until it hears another: after [`require_contact`](Self::require_contact), or
+    /// because its stored list may have been cut.
     #[must_use]
     pub fn awaits_contact(&self) -> bool {
         self.awaits_contact || self.doubts_own_quorum()
@@ -58,112 +66,166 @@ impl Membership {
         self.is_pair && self.configured.len() > 2
     }
 
-    /// Ends the wait if a node of the file is heard that knows no later list. Adopting one ends it too, as does a forced quorum.
+    /// Ends the wait for contact if a configured node is heard that knows no later list. Adopting a later list ends the
+    /// wait too, as does a forced quorum.
     pub(super) fn poll_contact(&mut self, now: Instant) {
-        let knows_no_later = |node: &IpAddr| {
-            // A heartbeat only names another list. The list itself follows, and is adopted if it is later.
-            let has_sent_refused_list = self.received.contains_key(node);
-            has_sent_refused_list
-                || self.peer(now, *node).is_some_and(|peer| peer.list == self.name || peer.says.founded == 0)
-        };
-        if self.awaits_contact && (!self.is_growing_pair() || self.configured.iter().any(knows_no_later)) {
+        if !self.awaits_contact {
+            return;
+        }
+
+        let has_contact = self.configured.iter().any(|node| self.knows_no_later_list(now, *node));
+        if has_contact || !self.is_growing_pair() {
             self.awaits_contact = false;
         }
     }
 
-    /// Whether two voters need each other although the configuration names only them.
+    /// Whether another node has shown that it knows no later list than this node's.
+    fn knows_no_later_list(&self, now: Instant, node: IpAddr) -> bool {
+        // This node has seen the other's list, and would have adopted it if it were later.
+        if self.received.contains_key(&node) {
+            return true;
+        }
+
+        // A heartbeat only names a list, so it counts only if that is this node's list, or belongs to no cluster.
+        self.peer(now, node)
+            .is_some_and(|peer| peer.list_name == self.name || peer.advertisement.founded == 0)
+    }
+}
+
+// Beginning a pair.
+impl Membership {
+    /// Whether two voters still need each other although the configuration names only them.
     pub(super) fn awaits_pair(&self) -> bool {
         !self.is_pair && self.list.is_pair_of(&self.configured) && self.list.matches(&self.configured)
     }
 
-    /// Whether the rule applies, but the committed list is of a release that did not state it.
+    /// Whether the two-node rule applies, but the committed list is of a release that did not state it.
     pub(super) const fn is_unstated_pair(&self) -> bool {
         self.is_pair && self.list.two_node_rule.is_none()
     }
 
-    /// Whether the rule is to apply under the next list.
+    /// Whether the two-node rule is to apply under `next`, which this node is about to propose.
     pub(super) fn is_pair_under(&self, next: &NodeList, leases: &Leases) -> bool {
         if next.has_same_voters(&self.list) {
-            return self.is_pair || self.awaits_pair() && self.list.made.term == leases.term();
+            // Lowering the quorum is a change, and a leader's first list makes none.
+            let has_own_list = self.list.made.term == leases.term();
+            return self.is_pair || (self.awaits_pair() && has_own_list);
         }
-        // A single voter leaves no majority behind, and the node that it promotes has to acknowledge that.
-        let is_direct = self.list.voters().count() == 1 || leases.plants.has(Plant::PairBeginsAtOnce);
-        is_direct && next.is_pair_of(&self.configured)
+
+        // A single voter becomes a pair in one step: it leaves no majority behind, and the node that it promotes has to
+        // acknowledge the list.
+        let begins_at_once = self.list.voters().count() == 1 || leases.plants.has(Plant::PairBeginsAtOnce);
+        begins_at_once && next.is_pair_of(&self.configured)
     }
 
-    /// Whether the nodes that `count` may give this pair the third voter of `next`: rule 1. Any two such sets share a node,
-    /// which uses only the later of two lists.
+    /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
+    /// includes the time from the acknowledgement of the list of two voters to its commit.
+    pub(super) fn hasten_pair(&mut self) {
+        let has_accepted_two_voters =
+            self.accepted.as_ref().is_some_and(|accepted| accepted.list.is_pair_of(&self.configured));
+        if self.awaits_pair() || (!self.is_pair && has_accepted_two_voters) {
+            self.polled_at = Instant::START;
+        }
+    }
+}
+
+// Ending a pair.
+impl Membership {
+    /// Whether this node is in a pair to which `next` gives more voters.
+    fn grows_pair(&self, next: &NodeList) -> bool {
+        self.is_pair && next.voters().count() > 2
+    }
+
+    /// Rule 1: whether the nodes for which `counts` is true may commit `next`. Always true unless `next` gives this pair
+    /// a third voter.
     pub(super) fn may_end_pair(
         &self,
         next: &NodeList,
         leases: &Leases,
         counts: impl Fn(IpAddr) -> bool,
     ) -> bool {
-        if !self.is_pair || next.voters().count() <= 2 || leases.plants.has(Plant::BothHalvesGrow) {
+        if !self.grows_pair(next) || leases.plants.has(Plant::BothHalvesGrow) {
             return true;
         }
-        let mut new_nodes = self.list.iter().filter(|(_, entry)| entry.stays && !entry.votes);
-        self.list.voter_addresses().all(&counts) || new_nodes.all(|(_, entry)| counts(entry.address))
+
+        // Any two sets that pass share a node, which uses only the later of their two lists.
+        let has_both_partners = self.list.voter_addresses().all(&counts);
+        let has_all_new_nodes = self.list.joining().all(|(_, entry)| counts(entry.address));
+        has_both_partners || has_all_new_nodes
     }
 
-    /// Whether this node is about to take over from a partner that has fallen silent. That takes longer than a proposal waits
-    /// for the partner if the timing is long, and rule 2 would begin the wait again.
+    /// Whether this node is about to take over from a partner that has fallen silent.
+    ///
+    /// With a long timing, the takeover needs more time than a proposal waits for the partner. If the leader ended the pair
+    /// meanwhile, rule 2 would begin the wait for the partner's lease again.
     pub(super) fn awaits_takeover(&self, now: Instant, leases: &Leases) -> bool {
-        let is_silent =
-            |partner: &Member| self.list.get(*partner).is_some_and(|it| self.peer(now, it.address).is_none());
-        self.is_pair && leases.others().filter(is_silent).any(|partner| !leases.is_expired(partner))
+        self.is_pair
+            && leases.others().any(|partner| self.is_down(now, partner) && !leases.is_expired(partner))
     }
 
-    /// Applies rule 2 if `next` gives a pair more voters.
+    /// Whether another node is listed, and has sent no recent heartbeat.
+    fn is_down(&self, now: Instant, member: Member) -> bool {
+        self.list.get(member).is_some_and(|entry| self.peer(now, entry.address).is_none())
+    }
+
+    /// Rule 2: if `next` gives a pair more voters, waits out the leases that its nodes may have granted themselves.
     pub(super) fn allow_for_leases_of_pair(&self, now: Instant, next: &NodeList, leases: &mut Leases) {
-        // A new node is not in the pair, but uses its list.
-        let was_pair = self.is_pair || !self.is_blank() && self.list.is_pair();
-        if was_pair && next.voters().count() > 2 && !leases.plants.has(Plant::PairLeaseIsForgotten) {
-            let until = now + with_drift(leases.longest_grant());
-            for node in self.list.voters().filter(|node| *node != leases.me) {
-                leases.grants.allow_for_own_lease(node, until);
-                // In a pair, silence alone has counted as an expiry.
-                leases.election.as_leader_mut().into_iter().for_each(|leader| leader.forget_expiry(node));
+        // A new node is not in the pair, but uses its list and has to wait too.
+        let was_pair = self.is_pair || (!self.is_blank() && self.list.is_pair());
+        let ends_pair = was_pair && next.voters().count() > 2;
+        if !ends_pair || leases.plants.has(Plant::PairLeaseIsForgotten) {
+            return;
+        }
+
+        let until = now + with_drift(leases.longest_grant());
+        for voter in self.list.voters() {
+            if voter == leases.me {
+                continue;
+            }
+            leases.grants.allow_for_own_lease(voter, until);
+
+            // In a pair, silence alone has counted as an expiry. Now a majority has to confirm it.
+            if let Some(leader) = leases.election.as_leader_mut() {
+                leader.forget_expiry(voter);
             }
         }
     }
 
-    /// When this node's lease ends at the latest under `next`, if rule 3 applies.
+    /// Rule 3: when this node's lease ends at the latest under `next`; `None` unless another node has ended its pair.
     pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
-        let commits_it = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.made);
-        let is_planted = leases.plants.has(Plant::LatePartnerKeepsItsLease);
-        if !self.is_pair || next.voters().count() <= 2 || commits_it || is_planted {
+        let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.made);
+        if !self.grows_pair(next) || is_own_commit || leases.plants.has(Plant::LatePartnerKeepsItsLease) {
             return None;
         }
-        let granted = leases.others().find_map(|partner| leases.last_granted_by(partner));
-        Some(granted.map_or(now, |sent| now.max(sent + leases.timing.lease)))
+
+        // As always, the lease counts from when this node sent the heartbeat that was granted.
+        match leases.others().find_map(|partner| leases.last_granted_by(partner)) {
+            Some(sent_at) => Some(now.max(sent_at + leases.timing.lease)),
+            None => Some(now),
+        }
     }
 
-    /// This node learns that others have ended its pair. It may have revoked the partner for its silence alone, while that
-    /// kept its lease. Only a pair [spares](Leases::spares_partner) such an incarnation, so the revocation must end with the pair.
+    /// Withdraws this node's revocation of its partner, when it learns that others have ended the pair.
+    ///
+    /// This node may have revoked the partner for its silence alone, while the partner kept its lease. Only a pair
+    /// [spares](Leases::spares_partner) such an incarnation, so the revocation must end with the pair.
     pub(super) fn reinstate_partner(&self, leases: &mut Leases) {
-        for partner in self.list.voters().filter(|node| *node != leases.me) {
-            if !leases.grants.is_dead(partner) {
-                leases.grants.reinstate(partner);
+        for voter in self.list.voters() {
+            if voter != leases.me && !leases.grants.is_dead(voter) {
+                leases.grants.reinstate(voter);
             }
         }
     }
 
-    /// Whether others have ended this node's pair while it was apart. They may serve its addresses, so the lease that it has
-    /// granted itself must not run on.
+    /// Whether others have ended this node's pair while it was apart from them and had addresses. They may serve those
+    /// addresses by now, so the lease that this node has granted itself must not run on.
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
-        let is_own = next.get(next.made.term.leader).is_some_and(|leader| leader.address == self.me);
-        let answers = || leases.serving().next().is_some() || leases.is_releasing();
-        is_apart && !is_own && !next.has_same_voters(&self.list) && answers()
-    }
-
-    /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
-    /// includes the time from the acknowledgement of the list of two voters to its commit.
-    pub(super) fn hasten_pair(&mut self) {
-        let leaves_two = || self.accepted.as_ref().is_some_and(|(list, _)| list.is_pair_of(&self.configured));
-        if self.awaits_pair() || !self.is_pair && leaves_two() {
-            self.polled_at = Instant::START;
+        let is_own_list = next.get(next.made.term.leader).is_some_and(|leader| leader.address == self.me);
+        if !is_apart || is_own_list || next.has_same_voters(&self.list) {
+            return false;
         }
+
+        leases.serving().next().is_some() || leases.is_releasing()
     }
 }
