@@ -1,6 +1,18 @@
-//! The messages between nodes: datagrams, any of which may be lost, delayed or duplicated.
+//! The messages of the lease protocol, and their wire format (version 2).
 //!
-//! This is version 2. Trailing bytes are ignored, so that later releases can append fields.
+//! Each message is one datagram, which may be lost, delayed or duplicated. Three exchanges keep an address on one node:
+//!
+//! 1. **Leases.** Every node sends *heartbeats*, and each voter replies with a *grant*: it will not declare the sender's lease
+//!    expired for the requested time. A node serves addresses only while it has grants from a majority, which are its *lease*.
+//! 2. **Assignments.** The elected leader sends each node an *assignment*, the complete set of addresses that it may hold. The
+//!    node's next [`Report`] shows what it holds, and what it has not released yet.
+//! 3. **Revocations.** The leader reassigns the addresses of a silent node only after a majority has answered its *expiry
+//!    query* with a *confirmation* that their grants have run out. It then announces the *revocation* of that node's lease.
+//!
+//! A delayed message must not be mistaken for a current one. So messages name the [`Term`] of their leader, the number of the
+//! request that they answer, and the *incarnation* of their node, a number that increases with each start and each lost lease.
+//!
+//! A decoder ignores trailing bytes, so that later releases can append fields. `docs/development/lease-protocol.md` lists the bytes.
 
 mod obsolete;
 pub mod text;
@@ -30,7 +42,7 @@ pub struct Term {
     pub number: u64,
     /// The candidate or leader.
     pub leader: Member,
-    /// Its incarnation.
+    /// The incarnation of the candidate or leader.
     pub life: u64,
 }
 
@@ -38,37 +50,39 @@ pub struct Term {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Report {
-    /// Its incarnation.
+    /// The node's incarnation.
     pub life: u64,
-    /// The number of the last assignment that it accepted.
+    /// The number of the last assignment that the node has accepted.
     pub order: u64,
-    /// Whether it holds a lease.
+    /// Whether the node holds a lease.
     pub leased: bool,
     /// The nodes from which it has recently received a message.
     pub hears: Members,
     /// The nodes to which it has an unexpired grant, which implies a link that works both ways.
     pub reaches: Members,
-    /// The caller's flags, opaque to the protocol.
+    /// The flags of [`Leases::set_flags`](super::Leases::set_flags), which the protocol only carries.
     pub word: u64,
     /// [`Lists::digest`] of `lists`.
     pub digest: u64,
-    /// Its address lists; `None` if the receiver knows them by their digest.
+    /// The node's address lists, or `None` if the receiver already knows them by their digest.
     #[cfg_attr(feature = "serde", serde(with = "super::serde_as::optional_lists"))]
     pub lists: Option<Arc<Lists>>,
 }
 
 impl Report {
-    /// Lowers `these` addresses from the full rank to impaired: the node gets them only if no other can serve them.
-    pub fn impair_offers(&mut self, these: impl Fn(&Lists, IpAddr) -> bool) {
-        if let Some(lists) = self.lists.as_mut().map(Arc::make_mut) {
-            lists.lower(Rank::Impaired, |lists, one| lists.rank(one) == Rank::Full && these(lists, one));
+    /// Lowers the selected addresses from the full rank to impaired, so that the node gets them only if no other can serve them.
+    pub fn impair_offers(&mut self, is_selected: impl Fn(&Lists, IpAddr) -> bool) {
+        if let Some(lists) = &mut self.lists {
+            Arc::make_mut(lists).lower(Rank::Impaired, |lists, address| {
+                lists.rank(address) == Rank::Full && is_selected(lists, address)
+            });
         }
     }
 
-    /// Its address lists; empty if they were omitted.
+    /// The node's address lists, or empty ones if the report omits them.
     #[must_use]
     pub fn lists(&self) -> &Lists {
-        static NONE: Lists = Lists {
+        static EMPTY: Lists = Lists {
             holds: Addresses::new(),
             coming: Addresses::new(),
             leaving: Addresses::new(),
@@ -80,7 +94,7 @@ impl Report {
             useless: Addresses::new(),
             cut_off: Addresses::new(),
         };
-        self.lists.as_deref().unwrap_or(&NONE)
+        self.lists.as_deref().unwrap_or(&EMPTY)
     }
 }
 
@@ -88,11 +102,11 @@ impl Report {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Message {
-    /// Requests a grant.
+    /// Requests a grant from a voter, and reports the sender's state.
     Heartbeat {
         /// Increases with each heartbeat.
         number: u64,
-        /// The requested length: lease plus fence.
+        /// The requested length of the grant: the sender's lease, plus the time by which its fence may be late.
         asks: Duration,
         /// The sender's latest term.
         term: Term,
@@ -101,7 +115,8 @@ pub enum Message {
         /// If the sender leads that term, the nodes that it excludes: nobody may grant to them.
         shuns: Members,
     },
-    /// A grant, or a denial.
+    /// The reply to a heartbeat: a grant or a denial. The sender of a grant will not confirm the expiry of the requester's
+    /// lease until the requested time has passed.
     Answer {
         /// The number of the granted heartbeat; 0 is a denial.
         number: u64,
@@ -112,12 +127,12 @@ pub enum Message {
         /// The digest of the requester's lists as known to the sender.
         knows: u64,
     },
-    /// Tells the receiver that its incarnation was revoked.
+    /// Tells the receiver that its incarnation was revoked, so that it releases all addresses.
     Over {
         /// The revoked incarnation.
         life: u64,
     },
-    /// An expiry query: has the receiver's grant to a node expired?
+    /// An expiry query: the leader asks whether the receiver's grant to a node has expired.
     HasEnded {
         /// The node in question.
         of: Member,
@@ -128,7 +143,8 @@ pub enum Message {
         /// How long the confirmation must stay valid. It grows when confirmations arrive too late.
         lasts: Duration,
     },
-    /// An expiry confirmation: the grant has expired, and no other is given while this is valid.
+    /// An expiry confirmation: the sender's grant to the node has expired. The sender gives that node no new grant while the
+    /// confirmation is valid, so the leader can add up confirmations that were sent at different times.
     Ended {
         /// The node in question.
         of: Member,
@@ -137,7 +153,7 @@ pub enum Message {
         /// The query's term.
         term: Term,
     },
-    /// Requests a vote or a pre-vote.
+    /// Requests a vote or a pre-vote. A pre-vote binds nobody: it only shows whether the candidate could win.
     Candidate {
         /// The term that the sender campaigns for.
         term: Term,
@@ -167,12 +183,12 @@ pub enum Message {
     Gone {
         /// The revoked node.
         of: Member,
-        /// Its incarnation.
+        /// The revoked incarnation.
         life: u64,
         /// The leader's term.
         term: Term,
     },
-    /// Nodes with a foreign voter list are serving, so a node without a lease must defer.
+    /// Warns that nodes with a different voter list are serving addresses, so a node without a lease must defer to them.
     ServedElsewhere {
         /// Whether the sender holds a lease under that list itself, rather than passing the warning on.
         by_sender: bool,
@@ -205,10 +221,11 @@ pub enum Message {
     },
 }
 
-/// `SLEA`.
+/// The number that begins each datagram: `SLEA` in ASCII.
 const MAGIC: u32 = 0x534c_4541;
 /// The version of this format.
 const VERSION: u32 = 2;
+/// The previous version, which this release never sends.
 const OBSOLETE_VERSION: u32 = 1;
 /// The kind of [`Message::ServedElsewhere`], which has the same layout in both versions.
 const SERVED_ELSEWHERE: u32 = 11;
@@ -233,41 +250,50 @@ impl Message {
         Version2.put(&mut out, self);
     }
 
-    /// For a heartbeat with lists: their digest, and the same heartbeat without them.
+    /// If this is a heartbeat with address lists, returns their digest and a copy of the heartbeat without them. That shorter copy
+    /// suffices for a receiver that has acknowledged the digest.
     #[must_use]
     pub fn without_lists(&self) -> Option<(u64, Self)> {
-        let &Self::Heartbeat { number, asks, term, ref report, shuns } = self else { return None };
-        report.lists.as_ref()?;
-        Some((
-            report.digest,
-            Self::Heartbeat { number, asks, term, report: Report { lists: None, ..*report }, shuns },
-        ))
+        if let &Self::Heartbeat { number, asks, term, ref report, shuns } = self
+            && report.lists.is_some()
+        {
+            let report = Report { lists: None, ..*report };
+            Some((report.digest, Self::Heartbeat { number, asks, term, report, shuns }))
+        } else {
+            None
+        }
     }
 
     /// Decodes a datagram.
     ///
     /// # Errors
-    /// If it is not of this protocol and version, or is truncated.
+    /// If the datagram is not of this protocol and version, or is truncated.
     pub fn decode(datagram: &[u8]) -> Result<Envelope, DecodeError> {
-        let mut from = Reader::new(datagram);
-        let magic = from.u32_le()?;
-        let version = from.u32_le()?;
-        let unknown = DecodeError::BadValue { field: "version", value: version.into() };
+        let mut reader = Reader::new(datagram);
+        let magic = reader.u32_le()?;
+        let version = reader.u32_le()?;
+        let unknown_format = DecodeError::BadValue { field: "version", value: version.into() };
         if magic != MAGIC {
-            return Err(unknown);
+            return Err(unknown_format);
         }
 
-        let sender = Member(from.u32_le()?);
-        let voters = from.u64_le()?;
+        let sender = Member(reader.u32_le()?);
+        let voters = reader.u64_le()?;
+
         // A pair of 0.8.0 in CTDB mode sends this warning only in version 1, and nodes with a longer nodes file must obey it.
-        let is_warning = version == OBSOLETE_VERSION && from.clone().u32_le() == Ok(SERVED_ELSEWHERE);
-        if version != VERSION && !is_warning {
-            return Err(unknown);
+        let is_obsolete_warning =
+            version == OBSOLETE_VERSION && reader.clone().u32_le() == Ok(SERVED_ELSEWHERE);
+        if version != VERSION && !is_obsolete_warning {
+            return Err(unknown_format);
         }
-        Ok(Envelope { from: sender, voters, message: Version2.take(&mut from)? })
+
+        let message = Version2.take(&mut reader)?;
+        Ok(Envelope { from: sender, voters, message })
     }
 }
 
+// This table defines the codec `Version2`. Each row gives the number of a kind of message, and its fields in the order on the
+// wire. A field is encoded by the codec after its colon, or else by the usual codec of its type.
 variants! {
     struct Version2 for Message by "kind";
     1 => Heartbeat { number, asks: MICROS, term, shuns: MEMBERS, report: REPORT };
@@ -285,53 +311,92 @@ variants! {
     13 => Kept { made };
 }
 
+// The usual codecs of these types write the listed fields in this order.
 layouts! {
     Member { 0 }
     Term { number, leader, life }
     ListVersion { number, term }
 }
 
-const MICROS: By<Duration> = By(|out, span| out.u64_le(span.0), |from| from.u64_le().map(Duration));
-const FLAG: By<bool> = By(|out, yes| out.u32_le(u32::from(*yes)), |from| Ok(from.u32_le()? != 0));
-const MEMBER_OR_NONE: By<Option<Member>> = By(
-    |out, member| out.u32_le(member.map_or(u32::MAX, |member| member.0)),
-    |from| Ok(Some(from.u32_le()?).filter(|member| *member != u32::MAX).map(Member)),
-);
-const MEMBERS: By<Members> = By(
-    |out, members| members.0.into_iter().for_each(|word| out.u64_le(word)),
-    |from| Ok(Members([from.u64_le()?, from.u64_le()?, from.u64_le()?, from.u64_le()?])),
-);
+// Each `By` is a codec made of two functions: the first writes a value, and the second reads it.
+
+/// A duration as a u64 of microseconds.
+const MICROS: By<Duration> =
+    By(|out, duration| out.u64_le(duration.0), |reader| reader.u64_le().map(Duration));
+/// A `bool` as a u32 of 0 or 1.
+const FLAG: By<bool> = By(|out, flag| out.u32_le(u32::from(*flag)), |reader| Ok(reader.u32_le()? != 0));
+/// A node's number, or [`NO_MEMBER`].
+const MEMBER_OR_NONE: By<Option<Member>> = By(put_optional_member, take_optional_member);
+/// A set of nodes as 256 bits.
+const MEMBERS: By<Members> = By(put_members, take_members);
+/// The fixed fields of a report, followed by its address lists.
 const REPORT: By<Report> = By(put_report, take_report);
 
-fn put_report(out: &mut Writer<'_>, report: &Report) {
-    let Report { life, order, leased, hears, reaches, word, digest, lists } = report;
-    out.u64_le(*life);
-    out.u64_le(*order);
-    out.u32_le(u32::from(*leased));
-    MEMBERS.put(out, hears);
-    MEMBERS.put(out, reaches);
-    out.u64_le(*word);
-    out.u64_le(*digest);
-    // The length comes first. Zero means omitted: even empty lists encode to more.
-    let at = out.position();
-    out.u32_le(0);
-    if let Some(lists) = lists {
-        lists.encode(out);
-        out.patch_count_le(at, out.position() - at - 4);
+/// The node number that stands for `None`.
+const NO_MEMBER: u32 = u32::MAX;
+
+fn put_optional_member(out: &mut Writer<'_>, member: &Option<Member>) {
+    out.u32_le(member.map_or(NO_MEMBER, |member| member.0));
+}
+
+fn take_optional_member(reader: &mut Reader<'_>) -> Result<Option<Member>, DecodeError> {
+    match reader.u32_le()? {
+        NO_MEMBER => Ok(None),
+        number => Ok(Some(Member(number))),
     }
 }
 
-fn take_report(from: &mut Reader<'_>) -> Result<Report, DecodeError> {
-    let (life, order, leased) = (from.u64_le()?, from.u64_le()?, from.u32_le()? != 0);
-    let (hears, reaches) = (MEMBERS.take(from)?, MEMBERS.take(from)?);
-    let (word, digest) = (from.u64_le()?, from.u64_le()?);
-    let lists = from.counted_le()?;
-    let report = Report { life, order, leased, hears, reaches, word, digest, lists: None };
-    if lists.is_empty() {
-        return Ok(report);
+fn put_members(out: &mut Writer<'_>, members: &Members) {
+    for bits in members.0 {
+        out.u64_le(bits);
     }
-    let (digest, lists) = Lists::decode(lists)?;
-    Ok(Report { digest, lists: Some(lists), ..report })
+}
+
+fn take_members(reader: &mut Reader<'_>) -> Result<Members, DecodeError> {
+    Ok(Members([reader.u64_le()?, reader.u64_le()?, reader.u64_le()?, reader.u64_le()?]))
+}
+
+fn put_report(out: &mut Writer<'_>, report: &Report) {
+    let Report { life: incarnation, order: assignment, leased, hears, reaches, word: flags, digest, lists } =
+        report;
+    out.u64_le(*incarnation);
+    out.u64_le(*assignment);
+    out.u32_le(u32::from(*leased));
+    MEMBERS.put(out, hears);
+    MEMBERS.put(out, reaches);
+    out.u64_le(*flags);
+    out.u64_le(*digest);
+
+    // The length of the lists precedes them. Zero can mean that they are omitted, because even empty lists take some bytes.
+    let length_position = out.position();
+    out.u32_le(0);
+    if let Some(lists) = lists {
+        lists.encode(out);
+        let length = out.position() - length_position - size_of::<u32>();
+        out.patch_count_le(length_position, length);
+    }
+}
+
+fn take_report(reader: &mut Reader<'_>) -> Result<Report, DecodeError> {
+    let mut report = Report {
+        life: reader.u64_le()?,
+        order: reader.u64_le()?,
+        leased: reader.u32_le()? != 0,
+        hears: MEMBERS.take(reader)?,
+        reaches: MEMBERS.take(reader)?,
+        word: reader.u64_le()?,
+        digest: reader.u64_le()?,
+        lists: None,
+    };
+
+    let encoded_lists = reader.counted_le()?;
+    if !encoded_lists.is_empty() {
+        // The receiver computes the digest itself, so that it never acknowledges lists other than those that it has read.
+        let decoded = Lists::decode(encoded_lists)?;
+        report.digest = decoded.digest;
+        report.lists = Some(decoded.lists);
+    }
+    Ok(report)
 }
 
 #[cfg(test)]

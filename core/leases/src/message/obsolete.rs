@@ -1,11 +1,15 @@
 //! Recognises the heartbeats of the obsolete version 1, so that a node can report their sender.
+//!
+//! A node that speaks only version 1 cannot share leases with this one, but it may serve the same addresses. So this node reads
+//! just enough of its heartbeats to know whether it does.
 
 use standin_base::bytes::Reader;
 
 use super::{MAGIC, OBSOLETE_VERSION};
 
+/// The kind of a heartbeat in version 1.
 const HEARTBEAT: u32 = 1;
-/// The fields between a heartbeat's kind and the number of its addresses.
+/// The size of the fields between a heartbeat's kind and the number of its addresses.
 const SKIPPED_BYTES: usize = 52;
 
 /// As much of a heartbeat of version 1 as a node needs to keep away from its sender's addresses.
@@ -18,24 +22,29 @@ pub struct ObsoleteHeartbeat {
 }
 
 impl ObsoleteHeartbeat {
-    /// None for any other datagram, and for the heartbeat without a voter list that 0.8.0 sends to a silent partner.
+    /// Reads a heartbeat of version 1. Returns `None` for any other datagram, and for the heartbeat without a voter list that
+    /// 0.8.0 sends to a silent partner.
     ///
     /// In CTDB mode 0.8.0 sends each heartbeat in both versions until it has heard the receiver, so one of these does not
     /// prove that its sender is obsolete.
     #[must_use]
     pub fn recognise(datagram: &[u8]) -> Option<Self> {
-        let mut from = Reader::new(datagram);
-        if from.u32_le().ok()? != MAGIC || from.u32_le().ok()? != OBSOLETE_VERSION {
+        let mut reader = Reader::new(datagram);
+        let magic = reader.u32_le().ok()?;
+        let version = reader.u32_le().ok()?;
+        if magic != MAGIC || version != OBSOLETE_VERSION {
             return None;
         }
 
-        let _sender = from.u32_le().ok()?;
-        let voters = from.u64_le().ok()?;
-        if voters == 0 || from.u32_le().ok()? != HEARTBEAT {
+        let _sender = reader.u32_le().ok()?;
+        let voters = reader.u64_le().ok()?;
+        let kind = reader.u32_le().ok()?;
+        if voters == 0 || kind != HEARTBEAT {
             return None;
         }
 
-        from.skip(SKIPPED_BYTES).ok()?;
-        Some(Self { voters, serves: from.u32_le().ok()? > 0 })
+        reader.skip(SKIPPED_BYTES).ok()?;
+        let held_addresses = reader.u32_le().ok()?;
+        Some(Self { voters, serves: held_addresses > 0 })
     }
 }

@@ -1,3 +1,5 @@
+//! Tests of the wire format: random messages survive encoding, arbitrary bytes cause no panic, and version 1 is recognised.
+
 use core::net::{IpAddr, Ipv4Addr};
 
 use proptest::prelude::*;
@@ -5,83 +7,127 @@ use proptest::sample::Index;
 
 use super::*;
 
-fn term() -> impl Strategy<Value = Term> {
-    (0..9_u64, member(), any::<u64>()).prop_map(|(number, leader, life)| Term { number, leader, life })
-}
+/// The sender of all datagrams in these tests.
+const SENDER: Member = Member(3);
 
 fn member() -> impl Strategy<Value = Member> {
     (0..9_u32).prop_map(Member)
-}
-
-/// Neighbours, and any others.
-fn addresses() -> impl Strategy<Value = Addresses> {
-    let near = any::<u8>().prop_map(|last| IpAddr::from([10, 0, last / 128, last]));
-    // An IPv4 address written as an IPv6 one is the same address.
-    let one = prop_oneof![9 => near, 1 => any::<IpAddr>().prop_map(|address| address.to_canonical())];
-    proptest::collection::vec(one, 0..90).prop_map(Addresses::from_iter)
 }
 
 fn members() -> impl Strategy<Value = Members> {
     any::<[u64; 4]>().prop_map(Members)
 }
 
-fn report() -> impl Strategy<Value = Report> {
-    let lists = (addresses(), addresses(), addresses()).prop_map(|(holds, leaving, offers)| Lists {
-        coming: holds.clone(),
-        refused: offers.iter().copied().filter(|one| !leaving.contains(one)).collect(),
-        useless: offers.iter().copied().filter(|one| leaving.contains(one) && one.is_ipv4()).collect(),
-        cut_off: offers.iter().copied().filter(|one| leaving.contains(one) && one.is_ipv6()).collect(),
-        failed: leaving.clone(),
-        wants: holds.clone(),
-        checks: (0..).zip(&offers).map(|(name, address)| (name, address.is_ipv4())).collect(),
-        holds,
-        leaving,
-        offers,
-    });
-    let own = (any::<u64>(), any::<u64>(), any::<u64>(), any::<bool>(), any::<bool>());
-    (own, members(), members(), lists).prop_map(|(own, hears, reaches, lists)| {
-        let (life, order, word, leased, says) = own;
-        let (digest, lists) = (lists.digest(), says.then(|| Arc::new(lists)));
-        Report { life, order, leased, hears, reaches, word, digest, lists }
-    })
+/// Mostly adjacent addresses, which share a block on the wire, and a few arbitrary ones.
+fn addresses() -> impl Strategy<Value = Addresses> {
+    let adjacent = any::<u8>().prop_map(|last| IpAddr::from([10, 0, last / 128, last]));
+    // The decoder turns an IPv4-mapped IPv6 address into the IPv4 address.
+    let arbitrary = any::<IpAddr>().prop_map(|address| address.to_canonical());
+    let address = prop_oneof![9 => adjacent, 1 => arbitrary];
+    proptest::collection::vec(address, 0..90).prop_map(Addresses::from_iter)
 }
 
-fn message() -> impl Strategy<Value = Message> {
-    let small =
-        (any::<[u64; 3]>(), any::<u32>(), any::<bool>(), term(), member(), proptest::option::of(member()));
-    (small, report(), members(), addresses(), any::<Index>()).prop_map(
-        |(small, report, shuns, addresses, kind)| {
-            let ([number, life, other], reaches, real, term, of, successor) = small;
-            let all = [
-                Message::Heartbeat { number, asks: Duration(other), term, report: report.clone(), shuns },
-                Message::Answer { number, life, term, knows: other },
-                Message::Over { life },
-                Message::HasEnded { of, number, term, lasts: Duration(other) },
-                Message::Ended { of, number, term },
-                Message::Candidate { term, real, reaches },
-                Message::Vote { term, real, report },
-                Message::Resigned { term, successor },
-                Message::ServedElsewhere { by_sender: real },
-                Message::Gone { of, life, term },
-                Message::Order { term, life, answers: other, number, addresses },
-            ];
-            kind.get(&all).clone()
-        },
-    )
+prop_compose! {
+    fn term()(number in 0..9_u64, leader in member(), incarnation in any::<u64>()) -> Term {
+        Term { number, leader, life: incarnation }
+    }
+}
+
+prop_compose! {
+    /// Lists that the format can express: `coming` is a subset of `holds`, and the three lowest ranks are disjoint.
+    fn lists()(holds in addresses(), leaving in addresses(), offers in addresses()) -> Lists {
+        let refused = offers.iter().copied().filter(|address| !leaving.contains(address)).collect();
+        let not_refused = offers.iter().copied().filter(|address| leaving.contains(address));
+        let useless = not_refused.clone().filter(IpAddr::is_ipv4).collect();
+        let cut_off = not_refused.filter(IpAddr::is_ipv6).collect();
+        Lists {
+            coming: holds.clone(),
+            refused,
+            useless,
+            cut_off,
+            failed: leaving.clone(),
+            wants: holds.clone(),
+            checks: (0..).zip(&offers).map(|(name, address)| (name, address.is_ipv4())).collect(),
+            holds,
+            leaving,
+            offers,
+        }
+    }
+}
+
+prop_compose! {
+    fn report()(
+        incarnation in any::<u64>(),
+        assignment in any::<u64>(),
+        flags in any::<u64>(),
+        leased in any::<bool>(),
+        hears in members(),
+        reaches in members(),
+        lists in lists(),
+        includes_lists in any::<bool>(),
+    ) -> Report {
+        let digest = lists.digest();
+        let lists = includes_lists.then(|| Arc::new(lists));
+        Report { life: incarnation, order: assignment, leased, hears, reaches, word: flags, digest, lists }
+    }
+}
+
+prop_compose! {
+    /// A message of any kind, except the two that change the node list.
+    fn message()(
+        [number, incarnation, other_number] in any::<[u64; 3]>(),
+        reaches in any::<u32>(),
+        flag in any::<bool>(),
+        term in term(),
+        node in member(),
+        successor in proptest::option::of(member()),
+        report in report(),
+        excluded in members(),
+        addresses in addresses(),
+        kind in any::<Index>(),
+    ) -> Message {
+        let duration = Duration(other_number);
+        let one_of_each_kind = [
+            Message::Heartbeat { number, asks: duration, term, report: report.clone(), shuns: excluded },
+            Message::Answer { number, life: incarnation, term, knows: other_number },
+            Message::Over { life: incarnation },
+            Message::HasEnded { of: node, number, term, lasts: duration },
+            Message::Ended { of: node, number, term },
+            Message::Candidate { term, real: flag, reaches },
+            Message::Vote { term, real: flag, report },
+            Message::Resigned { term, successor },
+            Message::ServedElsewhere { by_sender: flag },
+            Message::Gone { of: node, life: incarnation, term },
+            Message::Order { term, life: incarnation, answers: other_number, number, addresses },
+        ];
+        kind.get(&one_of_each_kind).clone()
+    }
+}
+
+fn encode(message: &Message, voters: u64) -> Vec<u8> {
+    let mut datagram = Vec::new();
+    message.encode(SENDER, voters, &mut datagram);
+    datagram
 }
 
 proptest! {
     #[test]
-    fn messages_read_back_as_written(message in message(), voters: u64, more: Vec<u8>) {
-        let mut datagram = Vec::new();
-        message.encode(Member(3), voters, &mut datagram);
-        let said = Envelope { from: Member(3), voters, message };
-        prop_assert_eq!(Message::decode(&datagram), Ok(said.clone()));
-        // A later version may say more.
-        let whole = datagram.len();
-        datagram.extend(more);
-        prop_assert_eq!(Message::decode(&datagram), Ok(said));
-        datagram.truncate(whole - 1);
+    fn messages_read_back_as_written(message in message(), voters: u64) {
+        let datagram = encode(&message, voters);
+        prop_assert_eq!(Message::decode(&datagram), Ok(Envelope { from: SENDER, voters, message }));
+    }
+
+    #[test]
+    fn the_fields_of_a_later_release_are_ignored(message in message(), voters: u64, appended: Vec<u8>) {
+        let mut datagram = encode(&message, voters);
+        datagram.extend(appended);
+        prop_assert_eq!(Message::decode(&datagram), Ok(Envelope { from: SENDER, voters, message }));
+    }
+
+    #[test]
+    fn a_truncated_datagram_is_refused(message in message(), voters: u64) {
+        let mut datagram = encode(&message, voters);
+        datagram.pop();
         prop_assert!(Message::decode(&datagram).is_err());
     }
 
@@ -90,6 +136,7 @@ proptest! {
         let mut datagram = Vec::new();
         Writer::new(&mut datagram).all_u32_le([MAGIC, version, 0, 0, 0, kind]);
         datagram.extend(bytes);
+
         if let Ok(envelope) = Message::decode(&datagram) {
             let is_warning = matches!(envelope.message, Message::ServedElsewhere { .. });
             prop_assert!(version == VERSION || (version == OBSOLETE_VERSION && is_warning));
@@ -103,32 +150,39 @@ fn five_thousand_neighbours_fit_into_a_few_packets() {
     let offers: Addresses = (first..first + 5_000).map(|address| Ipv4Addr::from(address).into()).collect();
     let holds: Addresses = offers.iter().copied().step_by(3).collect();
     let lists = Lists { holds, offers, ..Lists::default() };
+
     let bytes = lists.to_bytes();
     assert!(bytes.len() < 2_000, "{} bytes", bytes.len());
-    assert_eq!(*Lists::decode(&bytes).unwrap().1, lists);
+    assert_eq!(*Lists::decode(&bytes).unwrap().lists, lists);
 }
 
-/// A datagram of version 1 from node 3.
+/// A datagram of version 1 from [`SENDER`].
 fn version_1(voters: u64, kind: u32, fields: &[u8]) -> Vec<u8> {
     [b"AELS\x01\0\0\0\x03\0\0\0", &voters.to_le_bytes()[..], &kind.to_le_bytes(), fields].concat()
 }
 
-/// The fields of a heartbeat of version 1 that holds so many addresses, and neither releases nor offers any.
-fn heartbeat_fields(held: u8) -> Vec<u8> {
-    [&[7; 52][..], &[held, 0, 0, 0], &[9; 16].repeat(held.into()), &[0; 8]].concat()
+/// A heartbeat of version 1 whose sender holds `held` addresses, and neither releases nor offers any.
+fn version_1_heartbeat(voters: u64, held: u8) -> Vec<u8> {
+    let mut fields = Vec::new();
+    // The fields that nobody reads, the number of held addresses, those addresses, and two empty lists.
+    fields.extend([7; 52]);
+    fields.extend([held, 0, 0, 0]);
+    fields.extend([9; 16].repeat(held.into()));
+    fields.extend([0; 8]);
+    version_1(voters, 1, &fields)
 }
 
 #[test]
 fn the_warning_of_a_pair_is_decoded_in_version_1() {
     let message = Message::ServedElsewhere { by_sender: true };
-    let decoded = Message::decode(&version_1(0, 11, &[1, 0, 0, 0]));
-    assert_eq!(decoded, Ok(Envelope { from: Member(3), voters: 0, message }));
+    let decoded = Message::decode(&version_1(0, SERVED_ELSEWHERE, &[1, 0, 0, 0]));
+    assert_eq!(decoded, Ok(Envelope { from: SENDER, voters: 0, message }));
 }
 
 #[test]
 fn a_heartbeat_of_version_1_is_recognised_but_not_decoded() {
     for (held, serves) in [(0, false), (2, true)] {
-        let datagram = version_1(5, 1, &heartbeat_fields(held));
+        let datagram = version_1_heartbeat(5, held);
         assert_eq!(ObsoleteHeartbeat::recognise(&datagram), Some(ObsoleteHeartbeat { voters: 5, serves }));
         assert!(Message::decode(&datagram).is_err());
     }
@@ -136,5 +190,5 @@ fn a_heartbeat_of_version_1_is_recognised_but_not_decoded() {
 
 #[test]
 fn the_probe_for_a_silent_partner_is_not_obsolete() {
-    assert_eq!(ObsoleteHeartbeat::recognise(&version_1(0, 1, &heartbeat_fields(1))), None);
+    assert_eq!(ObsoleteHeartbeat::recognise(&version_1_heartbeat(0, 1)), None);
 }

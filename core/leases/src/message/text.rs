@@ -1,53 +1,73 @@
-//! Messages in a few words, for traces and pages.
+//! Describes each message in a few words, for the simulator's traces and pages. No decision depends on these texts.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use super::{Message, Term};
+use super::{Message, Report, Term};
 
 /// The most addresses that a text names.
-const NAMED: usize = 4;
+const NAMED_MAX: usize = 4;
 
-/// `heartbeat 105`, or `assign 10.1.0.12`.
+/// A short description of a message, such as `heartbeat 105` or `assign 10.1.0.12`.
 pub fn describe(message: &Message) -> String {
-    let vote = |real: &bool| if *real { "vote" } else { "pre-vote" };
     match message {
-        Message::Heartbeat { number, report, .. } => {
-            let lease = if report.leased { "" } else { ", no lease" };
-            let holds =
-                report.lists.as_ref().map(|it| format!(", holds {}", addresses(it.holds.iter().copied())));
-            format!("heartbeat {number}{lease}{}", holds.unwrap_or_default())
-        }
+        Message::Heartbeat { number, report, .. } => describe_heartbeat(*number, report),
         Message::Answer { number: 0, .. } => "grant denied".into(),
         Message::Answer { number, .. } => format!("grant {number}"),
         Message::Over { .. } => "your lease is revoked".into(),
-        Message::HasEnded { of, .. } => format!("has the grant to node {} expired?", of.0),
-        Message::Ended { of, .. } => format!("the grant to node {} has expired", of.0),
-        Message::Candidate { term, real, .. } => format!("{} request for term {}", vote(real), term.number),
-        Message::Vote { term, real, .. } => format!("{} for term {}", vote(real), term.number),
-        Message::Resigned { successor: None, .. } => "leader steps down".into(),
-        Message::Resigned { successor: Some(next), .. } => format!("leader steps down for node {}", next.0),
-        Message::Gone { of, term, .. } if *term == Term::default() => {
-            format!("the daemon of node {} has ended", of.0)
+        Message::HasEnded { of: node, .. } => format!("has the grant to node {} expired?", node.0),
+        Message::Ended { of: node, .. } => format!("the grant to node {} has expired", node.0),
+        Message::Candidate { term, real: is_binding, .. } => {
+            format!("{} request for term {}", vote_name(*is_binding), term.number)
         }
-        Message::Gone { of, .. } => format!("the lease of node {} is revoked", of.0),
+        Message::Vote { term, real: is_binding, .. } => {
+            format!("{} for term {}", vote_name(*is_binding), term.number)
+        }
+        Message::Resigned { successor: None, .. } => "leader steps down".into(),
+        Message::Resigned { successor: Some(successor), .. } => {
+            format!("leader steps down for node {}", successor.0)
+        }
+        // A revocation with the zero term comes from no leader: it is the guard's notice that its daemon has died.
+        Message::Gone { of: node, term, .. } if *term == Term::default() => {
+            format!("the daemon of node {} has ended", node.0)
+        }
+        Message::Gone { of: node, .. } => format!("the lease of node {} is revoked", node.0),
         Message::ServedElsewhere { .. } => "nodes with another node list are serving".into(),
-        Message::Order { addresses: all, .. } => format!("assign {}", addresses(all.iter().copied())),
-        Message::Nodes { list, in_use } => {
-            let state = if *in_use { "committed" } else { "proposed" };
+        Message::Order { addresses: assigned, .. } => {
+            format!("assign {}", addresses(assigned.iter().copied()))
+        }
+        Message::Nodes { list, in_use: is_committed } => {
+            let state = if *is_committed { "committed" } else { "proposed" };
             format!("{state} node list, voters {}", addresses(list.voter_addresses()))
         }
         Message::Kept { .. } => "node list stored".into(),
     }
 }
 
-/// The first few addresses and the number of the others, or `nothing`.
+fn describe_heartbeat(number: u64, report: &Report) -> String {
+    let lease = if report.leased { "" } else { ", no lease" };
+    let holds = match &report.lists {
+        Some(lists) => format!(", holds {}", addresses(lists.holds.iter().copied())),
+        None => String::new(),
+    };
+    format!("heartbeat {number}{lease}{holds}")
+}
+
+const fn vote_name(is_binding: bool) -> &'static str {
+    if is_binding { "vote" } else { "pre-vote" }
+}
+
+/// Names the first few addresses and counts the others. Returns `nothing` if there are none.
 pub fn addresses(mut all: impl Iterator<Item = IpAddr>) -> String {
-    let named = all.by_ref().take(NAMED).map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
+    let named: Vec<String> = all.by_ref().take(NAMED_MAX).map(|address| address.to_string()).collect();
+    if named.is_empty() {
+        return "nothing".into();
+    }
+
+    let named = named.join(", ");
     match all.count() {
-        _ if named.is_empty() => "nothing".into(),
         0 => named,
         more => format!("{named} and {more} more"),
     }
