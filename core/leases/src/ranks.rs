@@ -1,7 +1,10 @@
-//! How well a host could serve each address.
+//! A host's *rank* for an address: how well the host could serve it.
 //!
-//! Heartbeats carry the ranks as five lists: `offers`, `failed`, `refused`, `cut_off` and `useless`. Apart from the codecs,
-//! only this file writes them.
+//! Each node reports its ranks to the leader, which places an address on one of the hosts with the highest rank for it. Ranks only
+//! choose the holder. A wrong rank can cost availability, but cannot put an address on two hosts.
+//!
+//! Heartbeats carry the ranks as five disjoint [`Lists`], which [`Lists::with_rank`] names. Apart from the codecs, only this file
+//! writes those lists.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -13,27 +16,27 @@ use crate::lists::{Addresses, Lists};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Rank {
-    /// It does not offer the address.
+    /// The host does not offer the address.
     #[default]
     #[cfg_attr(feature = "serde", serde(alias = "No"))]
     None,
-    /// It knows that it would serve nobody: it has no uplink, or the next attempt to add the address or to start its service
+    /// The host knows that it would serve nobody: it has no uplink, or the next attempt to add the address or to start its service
     /// is not due.
     Useless,
-    /// Its port seems to be dead. It may serve all clients nonetheless, if only the gateway and its peers do not answer.
+    /// The host's port seems to be dead, because neither the gateway nor its peers answer. It may serve all clients nonetheless.
     CutOff,
-    /// It may be cut off from some clients, or has lately failed to serve the address.
+    /// The host may be cut off from some clients, or has lately failed to serve the address.
     Impaired,
     /// A `serve-last` check is down, or a failed service may be tried again.
     #[cfg_attr(feature = "serde", serde(alias = "ServesLast"))]
     LastResort,
-    /// It is healthy, and passes the address's checks.
+    /// The host is healthy, and passes the address's checks.
     #[cfg_attr(feature = "serde", serde(alias = "Working", alias = "Yes"))]
     Full,
 }
 
 impl Rank {
-    /// Those that have a list, the highest first.
+    /// The ranks that have a list, the highest first.
     const LISTED: [Self; 5] = [Self::Full, Self::LastResort, Self::Impaired, Self::CutOff, Self::Useless];
 
     /// Whether the host offers the address, but is impaired or worse.
@@ -46,9 +49,13 @@ impl Rank {
 impl Lists {
     /// Lists with these ranks, and nothing else.
     pub fn from_ranks(ranks: impl Iterator<Item = (IpAddr, Rank)>) -> Self {
-        let mut by_rank = [const { Vec::new() }; 6];
-        ranks.for_each(|(address, rank)| by_rank[rank as usize].push(address));
-        let [_, useless, cut_off, refused, failed, offers] = by_rank.map(Addresses::from_iter);
+        let mut by_rank = [const { Vec::new() }; Rank::Full as usize + 1];
+        for (address, rank) in ranks {
+            by_rank[rank as usize].push(address);
+        }
+
+        // The lists are in the order in which `Rank` declares its variants.
+        let [_not_offered, useless, cut_off, refused, failed, offers] = by_rank.map(Addresses::from_iter);
         Self { offers, refused, useless, cut_off, failed, ..Self::default() }
     }
 
@@ -81,26 +88,29 @@ impl Lists {
         all
     }
 
-    /// Lowers `these` addresses to a rank, unless theirs is lower already.
-    pub fn lower(&mut self, to: Rank, these: impl Fn(&Self, IpAddr) -> bool) {
-        let higher = Rank::LISTED.into_iter().filter(|rank| *rank > to).flat_map(|rank| self.with_rank(rank));
-        let lowered = higher.copied().filter(|address| these(self, *address)).collect();
-        self.set_rank(to, &lowered);
+    /// Lowers the selected addresses to `new_rank`, unless their rank is lower already.
+    pub fn lower(&mut self, new_rank: Rank, is_selected: impl Fn(&Self, IpAddr) -> bool) {
+        let higher_ranks = Rank::LISTED.into_iter().filter(|rank| *rank > new_rank);
+        let candidates = higher_ranks.flat_map(|rank| self.with_rank(rank));
+        let lowered = candidates.copied().filter(|address| is_selected(self, *address)).collect();
+        self.set_rank(new_rank, &lowered);
     }
 
-    /// Gives addresses a rank, whichever they had.
-    pub fn set_rank(&mut self, to: Rank, addresses: &Addresses) {
+    /// Gives these addresses `new_rank`, whichever rank they had.
+    pub fn set_rank(&mut self, new_rank: Rank, addresses: &Addresses) {
         if addresses.is_empty() {
             return;
         }
-        for (rank, list) in Rank::LISTED.into_iter().zip([
-            &mut self.offers,
-            &mut self.failed,
-            &mut self.refused,
-            &mut self.cut_off,
-            &mut self.useless,
-        ]) {
-            if rank == to {
+
+        let lists = [
+            (Rank::Full, &mut self.offers),
+            (Rank::LastResort, &mut self.failed),
+            (Rank::Impaired, &mut self.refused),
+            (Rank::CutOff, &mut self.cut_off),
+            (Rank::Useless, &mut self.useless),
+        ];
+        for (rank, list) in lists {
+            if rank == new_rank {
                 list.merge(addresses);
             } else {
                 list.retain(|address| !addresses.contains(address));
@@ -115,14 +125,18 @@ mod tests {
 
     #[test]
     fn lowering_raises_no_rank_and_spares_other_addresses() {
-        let all = [Rank::None, Rank::Useless, Rank::CutOff, Rank::Impaired, Rank::LastResort, Rank::Full];
-        let [chosen, other] = [1, 2].map(|last| IpAddr::from([192, 0, 2, last]));
-        for before in all {
-            for to in all {
-                let mut lists = Lists::from_ranks([(chosen, before), (other, before)].into_iter());
-                lists.lower(to, |_, address| address == chosen);
-                assert_eq!(lists, Lists::from_ranks([(chosen, before.min(to)), (other, before)].into_iter()));
-                assert_eq!(lists.rank(chosen), before.min(to));
+        let ranks = [Rank::None, Rank::Useless, Rank::CutOff, Rank::Impaired, Rank::LastResort, Rank::Full];
+        let selected = IpAddr::from([192, 0, 2, 1]);
+        let other = IpAddr::from([192, 0, 2, 2]);
+        for old_rank in ranks {
+            for new_rank in ranks {
+                let mut lists = Lists::from_ranks([(selected, old_rank), (other, old_rank)].into_iter());
+
+                lists.lower(new_rank, |_, address| address == selected);
+
+                let expected = old_rank.min(new_rank);
+                assert_eq!(lists, Lists::from_ranks([(selected, expected), (other, old_rank)].into_iter()));
+                assert_eq!(lists.rank(selected), expected);
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Serde adapters for the few fields whose types have no usable representation of their own.
+//!
+//! The flight recorder stores a machine's state as JSON. A field selects one of these modules with `#[serde(with = "…")]`.
 
-/// Shared lists, by value.
+/// Stores an `Arc<Lists>` as the lists themselves. Fields that shared them get separate copies when they are read.
 pub mod lists {
     use alloc::sync::Arc;
 
@@ -9,17 +11,17 @@ pub mod lists {
     use crate::lists::Lists;
 
     /// Writes the lists.
-    pub fn serialize<S: Serializer>(lists: &Arc<Lists>, to: S) -> Result<S::Ok, S::Error> {
-        Lists::serialize(lists, to)
+    pub fn serialize<S: Serializer>(lists: &Arc<Lists>, serializer: S) -> Result<S::Ok, S::Error> {
+        Lists::serialize(lists, serializer)
     }
 
     /// Reads the lists.
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<Lists>, D::Error> {
-        Lists::deserialize(from).map(Arc::new)
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Arc<Lists>, D::Error> {
+        Lists::deserialize(deserializer).map(Arc::new)
     }
 }
 
-/// Optional shared lists, by value.
+/// Stores an `Option<Arc<Lists>>` as an `Option<Lists>`.
 pub mod optional_lists {
     use alloc::sync::Arc;
 
@@ -28,17 +30,17 @@ pub mod optional_lists {
     use crate::lists::Lists;
 
     /// Writes the lists.
-    pub fn serialize<S: Serializer>(lists: &Option<Arc<Lists>>, to: S) -> Result<S::Ok, S::Error> {
-        lists.as_deref().serialize(to)
+    pub fn serialize<S: Serializer>(lists: &Option<Arc<Lists>>, serializer: S) -> Result<S::Ok, S::Error> {
+        lists.as_deref().serialize(serializer)
     }
 
     /// Reads the lists.
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Arc<Lists>>, D::Error> {
-        Ok(Option::<Lists>::deserialize(from)?.map(Arc::new))
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Arc<Lists>>, D::Error> {
+        Ok(Option::<Lists>::deserialize(deserializer)?.map(Arc::new))
     }
 }
 
-/// A map as a sequence of pairs: a tuple cannot be the key of a JSON object.
+/// Stores a map as a sequence of pairs, because a tuple cannot be the key of a JSON object.
 pub mod pairs {
     use alloc::collections::BTreeMap;
     use alloc::vec::Vec;
@@ -48,15 +50,15 @@ pub mod pairs {
     /// Writes the pairs.
     pub fn serialize<K: Serialize, V: Serialize, S: Serializer>(
         map: &BTreeMap<K, V>,
-        to: S,
+        serializer: S,
     ) -> Result<S::Ok, S::Error> {
-        to.collect_seq(map)
+        serializer.collect_seq(map)
     }
 
     /// Reads the pairs.
     pub fn deserialize<'de, K: Deserialize<'de> + Ord, V: Deserialize<'de>, D: Deserializer<'de>>(
-        from: D,
+        deserializer: D,
     ) -> Result<BTreeMap<K, V>, D::Error> {
-        Ok(Vec::<(K, V)>::deserialize(from)?.into_iter().collect())
+        Ok(Vec::<(K, V)>::deserialize(deserializer)?.into_iter().collect())
     }
 }
