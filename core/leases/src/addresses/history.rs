@@ -1,8 +1,16 @@
-//! Which address moved from which node to which, and why, as one node sees it.
+//! Records which address moved from which node to which, and why, as one node sees it. The history only observes: it has no
+//! part in deciding who holds an address.
 //!
-//! The machine reports each change of an address's holder. A move is complete once the address has been at rest for a
-//! while: it is on no node in between, and why it left may be known only later. An address that returns to the node that
-//! released it has had an outage, which is recorded like a move.
+//! The machine reports each change of an address's holder to [`History::observe`], and collects the results with
+//! [`History::take_complete`]. In between, a move is in one of three states:
+//!
+//! - *Pending*: the holder has changed. The move is not recorded yet, because the address is on no node for a moment, and
+//!   because the former holder may report only later what kept it from serving the address (its [`Obstacle`]).
+//! - *Parked*: the address is on no node that this one hears, but it does not hear all nodes. The move gets a provisional entry,
+//!   and becomes pending again when a holder or all nodes are seen.
+//! - *Complete*: the address has *settled*, which means that its holder has not changed for a while. The result is a [`Move`].
+//!
+//! An address that returns to the node that released it has had an outage, which is recorded like a move.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -17,35 +25,41 @@ use crate::Member;
 
 /// A move is complete after this long without another change.
 const SETTLED: Duration = Duration::from_secs(2);
-/// The same for an address that is on no node, but may be about to be claimed.
+/// A move stays pending for this long if its address is on no node, but may be about to be claimed at a provider.
 const CLAIMED_WITHIN: Duration = Duration::from_secs(60);
 /// For this long after a node has become eligible, addresses move to it for that reason.
 const FAILBACK_WINDOW: Duration = Duration::from_secs(60);
 /// For this long after a reload, addresses move because of it.
 const RELOAD_WINDOW: Duration = Duration::from_secs(5);
 
-/// What the history needs to know of the cluster.
+/// What the history needs to know of the cluster. Each machine implements this; the defaults suit CTDB mode.
 pub trait Evidence {
     /// What keeps a node from serving an address now.
     fn obstacle(&self, node: Member, address: IpAddr) -> Option<Obstacle>;
-    /// The other address of its group to which that obstacle applies, if it is not the address's own.
-    fn culprit(&self, _: Member, _: IpAddr) -> Option<IpAddr> {
+
+    /// If the node's [`obstacle`](Self::obstacle) really applies to another address of the same group, that address.
+    fn culprit(&self, _node: Member, _address: IpAddr) -> Option<IpAddr> {
         None
     }
-    /// Whether the configuration of an address prefers the first node to the second.
-    fn prefers(&self, _: IpAddr, _: Member, _: Member) -> bool {
+
+    /// Whether the configuration of an address prefers `node` to `other`.
+    fn prefers(&self, _address: IpAddr, _node: Member, _other: Member) -> bool {
         false
     }
+
     /// The node that an operator last moved an address to, and when this node learnt of that.
     fn manual_move(&self, address: IpAddr) -> Option<(Member, Instant)>;
+
     /// How long a node must be eligible before addresses fail back to it.
     fn failback_delay(&self) -> Duration;
-    /// Whether an address has a claim, which some node is making or could make.
-    fn may_be_claimed(&self, _: IpAddr) -> bool {
+
+    /// Whether an address must be claimed at a provider, and some node is claiming it or could do so.
+    fn may_be_claimed(&self, _address: IpAddr) -> bool {
         false
     }
+
     /// How long a node may go on holding an address that it no longer serves.
-    fn release_time(&self, _: IpAddr) -> Duration {
+    fn release_time(&self, _address: IpAddr) -> Duration {
         Duration::ZERO
     }
 
@@ -53,6 +67,7 @@ pub trait Evidence {
     fn sees_all(&self) -> bool {
         true
     }
+
     /// How long after releasing an address a node may report why. A later obstacle is not the cause.
     fn report_delay(&self) -> Duration {
         SETTLED
@@ -63,12 +78,12 @@ pub trait Evidence {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
 pub enum MoveStage {
-    /// It stands alone.
+    /// The entry stands alone.
     #[default]
     Final,
     /// This node has lost sight of the address, and cannot know whether another node serves it.
     Provisional,
-    /// It replaces the provisional entry.
+    /// The entry replaces a provisional one.
     Resolved,
     /// The provisional entry is void: the holder has kept its lease and the address.
     Withdrawn,
@@ -84,7 +99,7 @@ pub struct Move {
     pub address: IpAddr,
     /// The node that held it.
     pub from: Option<Member>,
-    /// The same as `from` for a repair, or an outage without a move.
+    /// The node that holds it now. This equals `from` after a repair, or after an outage without a move.
     pub to: Option<Member>,
     /// For how long no node held it, as far as this node knows.
     pub downtime: Duration,
@@ -101,18 +116,22 @@ pub struct Move {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Pending {
+    /// When the address left `from`.
     began: Instant,
+    /// When its holder last changed.
     changed: Instant,
+    /// The former holder.
     from: Option<Member>,
+    /// `from` is known only from an earlier run of this daemon, so the move happened while it was not running.
     unobserved: bool,
     /// What kept the holder from serving the address when it left.
     obstacle: Option<Obstacle>,
-    /// The other address of its group to which that applied.
+    /// The other address of its group to which the obstacle applied.
     #[cfg_attr(feature = "serde", serde(default))]
     culprit: Option<IpAddr>,
-    /// Where an operator wanted it, if it went there.
+    /// The node to which an operator moved the address, if it went there.
     manual: Option<Member>,
-    /// `from` has certainly released it, and has not only fallen silent.
+    /// `from` has certainly released the address, and has not only fallen silent.
     released: bool,
     /// No obstacle was reported within [`Evidence::report_delay`].
     unhindered: bool,
@@ -122,59 +141,65 @@ struct Pending {
 
 impl Pending {
     const fn new(now: Instant, from: Option<Member>, obstacle: Option<Obstacle>) -> Self {
-        let (unobserved, released, unhindered, stage) = (false, false, false, MoveStage::Final);
         Self {
             began: now,
             changed: now,
             from,
-            unobserved,
+            unobserved: false,
             obstacle,
             culprit: None,
             manual: None,
-            released,
-            unhindered,
-            stage,
+            released: false,
+            unhindered: false,
+            stage: MoveStage::Final,
         }
     }
 
-    /// What keeps `from` from serving the address now, if that may be why it left.
-    fn later_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
-        // A shutdown is reported no later than the releases that it causes.
-        let is_manual = self.obstacle.is_none() && self.manual.is_some() && self.manual != self.from;
-        let obstacle = evidence.obstacle(self.from.filter(|_| !self.unhindered)?, address)?;
-        (!is_manual || obstacle != Obstacle::ShuttingDown).then_some(obstacle)
+    /// Notes that `node` certainly does not have the address, which matters if the address has left that node.
+    fn confirm_release(&mut self, node: Member) {
+        if self.from == Some(node) {
+            self.released = true;
+        }
     }
 
-    /// What has kept `from` from serving the address. Its details may have said that only afterwards.
+    /// What keeps `from` from serving the address now, if that may be why the address left.
+    fn later_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
+        if self.unhindered {
+            return None;
+        }
+        let obstacle = evidence.obstacle(self.from?, address)?;
+
+        // A node reports its shutdown no later than the releases that it causes. So a shutdown that appears only after a manual
+        // move was not the cause.
+        let is_manual = self.obstacle.is_none() && self.manual.is_some() && self.manual != self.from;
+        if is_manual && obstacle == Obstacle::ShuttingDown {
+            return None;
+        }
+        Some(obstacle)
+    }
+
+    /// The most precise known cause: the obstacle from when the address left, or one that `from` has reported since.
     fn best_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
         match (&self.obstacle, self.later_obstacle(address, evidence)) {
-            // It has handed its addresses over, and then exited.
+            // A node that hands its addresses over and then falls silent has exited.
             (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
-            (Some(Obstacle::Unknown) | None, later @ Some(_))
-            | (
-                Some(Obstacle::Unhealthy { check: None }),
-                later @ Some(Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. }),
-            )
-            | (
-                Some(Obstacle::Unclaimed | Obstacle::KernelRefused),
-                later @ Some(Obstacle::ClaimRefused { .. }),
-            )
-            | (
-                Some(Obstacle::KernelRefused),
-                later @ Some(
-                    Obstacle::NoLink { .. }
-                    | Obstacle::Unreachable { .. }
-                    | Obstacle::RoutesFailed
-                    | Obstacle::EndpointDown
-                    | Obstacle::AnnouncementsDropped
-                    | Obstacle::CheckDown { .. },
-                ),
-            ) => later,
-            (earlier, _) => earlier.clone(),
+            (Some(earlier), Some(later)) if explains(&later, earlier) => Some(later),
+            (Some(earlier), _) => Some(earlier.clone()),
+            (None, later) => later,
         }
     }
 
-    /// Takes the details of a fault as soon as they are reported: it may be repaired before the move is complete.
+    /// Looks for a cause once `from` has had the time to report one. If there is none by then, no later obstacle counts.
+    fn adopt_late_obstacle(&mut self, now: Instant, address: IpAddr, evidence: &dyn Evidence) {
+        let is_undecided = self.obstacle.is_none() && !self.unhindered;
+        if is_undecided && now.since(self.began) >= evidence.report_delay() {
+            self.obstacle = self.later_obstacle(address, evidence);
+            self.unhindered = self.obstacle.is_none();
+            self.find_culprit(address, evidence);
+        }
+    }
+
+    /// Replaces a vague obstacle as soon as its details are reported: the fault may be repaired before the move is complete.
     fn refine(&mut self, address: IpAddr, evidence: &dyn Evidence) {
         let is_vague = matches!(
             self.obstacle,
@@ -186,26 +211,72 @@ impl Pending {
     }
 
     fn find_culprit(&mut self, address: IpAddr, evidence: &dyn Evidence) {
-        self.culprit =
-            self.from.filter(|_| self.obstacle.is_some()).and_then(|from| evidence.culprit(from, address));
+        self.culprit = match self.from {
+            Some(from) if self.obstacle.is_some() => evidence.culprit(from, address),
+            _ => None,
+        };
     }
+
+    /// Whether the address has been with `holder`, or on no node, for long enough to complete the move.
+    fn is_settled(
+        &self,
+        now: Instant,
+        address: IpAddr,
+        holder: Option<Member>,
+        evidence: &dyn Evidence,
+    ) -> bool {
+        let unchanged_for = now.since(self.changed);
+        if holder.is_some() {
+            return unchanged_for >= SETTLED;
+        }
+
+        // The next holder may be waiting for the former one to release the address, or for its claim at the provider.
+        if unchanged_for < SETTLED + evidence.release_time(address) {
+            return false;
+        }
+        unchanged_for >= CLAIMED_WITHIN || !evidence.may_be_claimed(address)
+    }
+}
+
+/// Whether the obstacle that a node has reported `later` gives the details of the `earlier` one, and is not a new fault.
+const fn explains(later: &Obstacle, earlier: &Obstacle) -> bool {
+    matches!(
+        (earlier, later),
+        (Obstacle::Unknown, _)
+            | (Obstacle::Unhealthy { check: None }, Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. })
+            | (Obstacle::Unclaimed, Obstacle::ClaimRefused { .. })
+            | (
+                Obstacle::KernelRefused,
+                Obstacle::ClaimRefused { .. }
+                    | Obstacle::NoLink { .. }
+                    | Obstacle::Unreachable { .. }
+                    | Obstacle::RoutesFailed
+                    | Obstacle::EndpointDown
+                    | Obstacle::AnnouncementsDropped
+                    | Obstacle::CheckDown { .. }
+            )
+    )
 }
 
 /// The holders of all addresses, and the moves in progress.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct History {
+    /// The last observed holder of each address.
     holders: AddressMap<Option<Member>>,
     /// Addresses whose holder is known only from an earlier run.
     stale: BTreeSet<IpAddr>,
+    /// Moves that wait for their address to settle.
     pending: AddressMap<Pending>,
     /// Moves that have a provisional entry, and wait until this node sees a holder, or all nodes.
     parked: BTreeMap<IpAddr, Pending>,
+    /// Moves that the machine has not collected yet.
     complete: Vec<Move>,
     /// When each node last became eligible.
     eligible: SortedMap<Member, Instant>,
-    /// For each address, the last manual move that has been accounted for.
+    /// For each address, the time of the last manual move that has been used as a reason. Each explains only one move.
     accounted: BTreeMap<IpAddr, Instant>,
+    /// When the configuration was last reloaded.
     reloaded: Option<Instant>,
 }
 
@@ -219,30 +290,34 @@ impl History {
         }
     }
 
-    /// A node has become eligible for addresses.
+    /// Notes that a node has become eligible for addresses.
     pub fn node_eligible(&mut self, now: Instant, node: Member) {
         self.eligible.insert(node, now);
     }
 
-    /// The configuration was reloaded.
+    /// Notes that the configuration was reloaded.
     pub const fn reloaded(&mut self, now: Instant) {
         self.reloaded = Some(now);
     }
 
     /// Records a move that is complete already, such as a repair.
     pub fn push(&mut self, complete: Move) {
-        // A peer may have seen the end of the same repair as a release without a cause.
+        // A peer may have seen the end of the same repair as a release without a cause, which must not get a second entry.
         let address = complete.address;
-        let is_same = |one: &Pending| one.obstacle.is_none() && one.from == complete.to && !one.unobserved;
-        let is_back =
-            matches!(complete.reason, Reason::Restored { .. }) && self.holder(address) == complete.to;
-        if is_back && self.pending.get(&address).is_some_and(is_same) {
+        if matches!(complete.reason, Reason::Restored { .. })
+            && self.holder(address) == complete.to
+            && let Some(pending) = self.pending.get(&address)
+            && pending.from == complete.to
+            && pending.obstacle.is_none()
+            && !pending.unobserved
+        {
             self.pending.remove(&address);
         }
+
         self.complete.push(complete);
     }
 
-    /// Reports the holder of an address, changed or not. `is_local`: the holder is this node.
+    /// Reports the holder of an address, whether or not it has changed. `is_local` says that the holder is this node.
     pub fn observe(
         &mut self,
         now: Instant,
@@ -250,27 +325,35 @@ impl History {
         is_local: bool,
         evidence: &dyn Evidence,
     ) {
-        let before = self.holders.insert(address, holder);
-        let unobserved = self.stale.remove(&address) && !is_local;
-        let from = before.flatten();
+        let from = self.holders.insert(address, holder).flatten();
+        let was_stale = self.stale.remove(&address);
         if from == holder {
             return;
         }
-        // If it leaves the node that an operator chose, that move is over.
+
+        // If the address leaves the node that an operator chose, that command explains no further move.
         self.account_for_manual_move(address, from, evidence);
+
+        // The address leaves a node before its move to that node has settled, so that move ends here.
         if from.is_some()
             && let Some(earlier) = self.pending.remove(&address)
         {
             self.finish(now, address, earlier, from, evidence);
         }
+
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let mut new = Pending { unobserved, ..Pending::new(now, from, obstacle) };
+        let mut new = Pending::new(now, from, obstacle);
+        new.unobserved = was_stale && !is_local;
         new.find_culprit(address, evidence);
-        let new = self.parked.remove(&address).unwrap_or(new);
-        // The new holder may stop asking for the address before the move is complete.
+
+        // The new holder may stop asking for the address before the move is complete, so its request is noted now.
         let manual = self.account_for_manual_move(address, holder, evidence);
-        let one = self.pending.get_or_insert_with(address, || new);
-        (one.changed, one.manual) = (now, manual.or(one.manual));
+
+        // If the address was on no node, this change continues the move that is pending or parked.
+        let parked = self.parked.remove(&address);
+        let pending = self.pending.get_or_insert_with(address, || parked.unwrap_or(new));
+        pending.changed = now;
+        pending.manual = manual.or(pending.manual);
     }
 
     /// The holder that was last observed.
@@ -278,10 +361,10 @@ impl History {
         self.holders.get(&address).copied().flatten()
     }
 
-    /// A node certainly does not have an address now. If the address returns to it, that was an outage.
+    /// Notes that a node certainly does not have an address now. If the address returns to it, that was an outage.
     pub fn confirm_release(&mut self, address: IpAddr, node: Member) {
-        if let Some(one) = self.pending.get_mut(&address).or_else(|| self.parked.get_mut(&address)) {
-            one.released |= one.from == Some(node);
+        if let Some(pending) = self.pending.get_mut(&address).or_else(|| self.parked.get_mut(&address)) {
+            pending.confirm_release(node);
         }
     }
 
@@ -293,20 +376,23 @@ impl History {
         (address, node): (IpAddr, Member),
         evidence: &dyn Evidence,
     ) -> bool {
-        let is_holder = self.holder(address) == Some(node);
-        let is_doubtful = |one: &&mut Pending| {
-            is_holder
-                && one.unobserved
-                && one.from != Some(node)
-                && now.since(one.changed) < evidence.report_delay()
-        };
-        let Some(one) = self.pending.get_mut(&address).filter(is_doubtful) else { return false };
-        one.changed = now;
-        self.holders.insert(address, None);
-        true
+        if self.holder(address) != Some(node) {
+            return false;
+        }
+        let Some(pending) = self.pending.get_mut(&address) else { return false };
+
+        let is_doubtful = pending.unobserved
+            && pending.from != Some(node)
+            && now.since(pending.changed) < evidence.report_delay();
+        if is_doubtful {
+            pending.changed = now;
+            self.holders.insert(address, None);
+        }
+        is_doubtful
     }
 
-    /// A node's lease has `ended` for this `cause`, so it has released everything. Returns what it was believed to hold.
+    /// Notes that a node's lease has `ended` for this `cause`, so that it has released everything. Returns the addresses that
+    /// it was believed to hold.
     pub fn lease_ended(
         &mut self,
         now: Instant,
@@ -314,47 +400,68 @@ impl History {
         (ended, cause): (Instant, &Obstacle),
         evidence: &dyn Evidence,
     ) -> Vec<IpAddr> {
-        let held = self.holders.iter().filter(|(_, holder)| **holder == Some(node));
-        let held: Vec<IpAddr> = held.map(|(address, _)| *address).collect();
-        for address in &held {
+        let held: Vec<IpAddr> = self
+            .holders
+            .iter()
+            .filter(|(_, holder)| **holder == Some(node))
+            .map(|(address, _)| *address)
+            .collect();
+
+        for &address in &held {
             // The last heartbeat may have been a late one of the peer's previous incarnation.
-            if self.retract(now, (*address, node), evidence) {
+            if self.retract(now, (address, node), evidence) {
                 continue;
             }
-            self.observe(now, (*address, None), false, evidence);
-            self.backdate(*address, node, (ended, cause));
+
+            let is_local = false;
+            self.observe(now, (address, None), is_local, evidence);
+            self.backdate(address, node, (ended, cause));
         }
-        for one in self.pending.values_mut().chain(self.parked.values_mut()) {
-            one.released |= one.from == Some(node);
+
+        for pending in self.pending.values_mut().chain(self.parked.values_mut()) {
+            pending.confirm_release(node);
         }
         held
     }
 
-    /// A node that has just released an address had stopped serving it earlier: `since` then, for this `cause`.
+    /// Notes that a node which has just released an address had stopped serving it earlier: `since` then, for this `cause`.
     pub fn backdate(&mut self, address: IpAddr, node: Member, (since, cause): (Instant, &Obstacle)) {
-        if let Some(one) = self.pending.get_mut(&address).filter(|one| one.from == Some(node)) {
-            (one.began, one.obstacle, one.culprit) = (one.began.min(since), Some(cause.clone()), None);
+        if let Some(pending) = self.pending.get_mut(&address)
+            && pending.from == Some(node)
+        {
+            pending.began = pending.began.min(since);
+            pending.obstacle = Some(cause.clone());
+            pending.culprit = None;
         }
     }
 
-    /// The nodes have other numbers from now on.
-    pub fn renumber(&mut self, new: impl Fn(Member) -> Member) {
-        let pending = self.pending.values_mut().chain(self.parked.values_mut());
-        let pending = pending.flat_map(|one| [one.from.as_mut(), one.manual.as_mut()]);
-        let complete = self
-            .complete
-            .iter_mut()
-            .flat_map(|one| [one.from.as_mut(), one.to.as_mut(), one.reason.node_mut()]);
-        for node in self.holders.values_mut().map(Option::as_mut).chain(pending).chain(complete).flatten() {
-            *node = new(*node);
+    /// Replaces the numbers of the nodes, which have changed.
+    pub fn renumber(&mut self, new_number: impl Fn(Member) -> Member) {
+        for holder in self.holders.values_mut() {
+            *holder = holder.map(&new_number);
         }
-        self.eligible = self.eligible.iter().map(|(node, at)| (new(*node), *at)).collect();
+
+        for pending in self.pending.values_mut().chain(self.parked.values_mut()) {
+            pending.from = pending.from.map(&new_number);
+            pending.manual = pending.manual.map(&new_number);
+        }
+
+        for complete in &mut self.complete {
+            complete.from = complete.from.map(&new_number);
+            complete.to = complete.to.map(&new_number);
+            if let Some(node) = complete.reason.node_mut() {
+                *node = new_number(*node);
+            }
+        }
+
+        self.eligible = self.eligible.iter().map(|(node, since)| (new_number(*node), *since)).collect();
     }
 
-    /// Since when any address has been on no node whose move is not complete yet.
+    /// The beginning of the oldest incomplete move whose address is on no node.
     pub fn unserved_since(&self) -> Option<Instant> {
-        let all = self.pending.iter().chain(&self.parked);
-        all.filter(|(address, _)| self.holder(**address).is_none()).map(|(_, one)| one.began).min()
+        let incomplete = self.pending.iter().chain(&self.parked);
+        let unserved = incomplete.filter(|(address, _)| self.holder(**address).is_none());
+        unserved.map(|(_, pending)| pending.began).min()
     }
 
     /// Why an address has left a node, if that move is not complete yet.
@@ -373,6 +480,7 @@ impl History {
         let refused =
             self.pending.iter().filter(|(_, pending)| pending.obstacle == Some(Obstacle::KernelRefused));
         let refused: Vec<IpAddr> = refused.map(|(address, _)| *address).collect();
+
         for address in refused {
             if let Some(pending) = self.pending.get_mut(&address) {
                 pending.refine(address, evidence);
@@ -380,63 +488,78 @@ impl History {
         }
     }
 
-    /// The moves that have completed. With `hurry`, as before an exit, an address that has a holder counts as settled.
+    /// Completes the moves that have settled, and returns all complete ones. With `hurry`, as before an exit, an address that
+    /// has a holder counts as settled.
     pub fn take_complete(&mut self, now: Instant, hurry: bool, evidence: &dyn Evidence) -> Vec<Move> {
+        // Once this node sees all others again, each parked move gets another period in which its holder can appear.
         let sees_all = evidence.sees_all();
         if sees_all {
-            let parked = core::mem::take(&mut self.parked).into_iter();
-            self.pending.extend(parked.map(|(address, one)| (address, Pending { changed: now, ..one })));
-        }
-        let mut pending = core::mem::take(&mut self.pending);
-        pending.retain(|&address, one| {
-            let holder = self.holder(address);
-            // The operator's command may be reported later than the move.
-            one.manual = self.account_for_manual_move(address, holder, evidence).or(one.manual);
-            if one.obstacle.is_none() && !one.unhindered && now.since(one.began) >= evidence.report_delay() {
-                one.obstacle = one.later_obstacle(address, evidence);
-                one.unhindered = one.obstacle.is_none();
-                one.find_culprit(address, evidence);
+            for (address, parked) in core::mem::take(&mut self.parked) {
+                self.pending.insert(address, Pending { changed: now, ..parked });
             }
-            one.refine(address, evidence);
-            let at_rest = now.since(one.changed);
-            let is_awaited =
-                || holder.is_none() && at_rest < CLAIMED_WITHIN && evidence.may_be_claimed(address);
-            let release = if holder.is_none() { evidence.release_time(address) } else { Duration::ZERO };
-            let is_settled = at_rest >= SETTLED + release && !is_awaited();
-            if is_settled && holder.is_none() && !sees_all {
-                if one.stage == MoveStage::Final {
-                    let provisional = Pending { stage: MoveStage::Provisional, ..one.clone() };
-                    self.finish(now, address, provisional, None, evidence);
-                }
-                self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..one.clone() });
-            } else if is_settled || hurry && holder.is_some() {
-                self.finish(now, address, one.clone(), holder, evidence);
-            } else {
+        }
+
+        // The map is taken out of `self` for the loop, whose steps change the other fields.
+        let mut all_pending = core::mem::take(&mut self.pending);
+        all_pending.retain(|&address, pending| {
+            let holder = self.holder(address);
+            // The operator's command and the obstacle may both be reported later than the move.
+            pending.manual = self.account_for_manual_move(address, holder, evidence).or(pending.manual);
+            pending.adopt_late_obstacle(now, address, evidence);
+            pending.refine(address, evidence);
+
+            let is_due = pending.is_settled(now, address, holder, evidence) || (hurry && holder.is_some());
+            if !is_due {
                 return true;
+            }
+
+            if holder.is_none() && !sees_all {
+                self.park(now, address, pending, evidence);
+            } else {
+                self.finish(now, address, pending.clone(), holder, evidence);
             }
             false
         });
-        self.pending = pending;
+        self.pending = all_pending;
+
         core::mem::take(&mut self.complete)
+    }
+
+    /// Sets aside a move whose address may be on a node that this one cannot hear.
+    fn park(&mut self, now: Instant, address: IpAddr, pending: &Pending, evidence: &dyn Evidence) {
+        // A move that is parked a second time has its provisional entry already.
+        if pending.stage == MoveStage::Final {
+            let provisional = Pending { stage: MoveStage::Provisional, ..pending.clone() };
+            self.finish(now, address, provisional, None, evidence);
+        }
+        self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..pending.clone() });
     }
 
     /// Completes the moves away from a node that shuts down, once all have arrived: no later report can change their
     /// reason. Returns whether there were any.
     pub fn complete_handover(&mut self, now: Instant, node: Member, evidence: &dyn Evidence) -> bool {
-        let handed_over = self.pending.iter().rev().filter(|(_, one)| {
-            one.from == Some(node) && one.obstacle == Some(Obstacle::ShuttingDown) && !one.unobserved
-        });
-        let arrivals = handed_over.map(|(address, _)| Some((*address, self.holder(*address)?)));
-        let arrivals: Vec<_> = arrivals.collect::<Option<_>>().unwrap_or_default();
-        for &(address, to) in arrivals.iter().rev() {
-            if let Some(one) = self.pending.remove(&address) {
-                self.finish(now, address, one, Some(to), evidence);
+        // Addresses tend to arrive in ascending order, so a search from the end finds a missing one soonest.
+        let mut arrived = Vec::new();
+        for (&address, pending) in self.pending.iter().rev() {
+            let is_handed_over = pending.from == Some(node)
+                && pending.obstacle == Some(Obstacle::ShuttingDown)
+                && !pending.unobserved;
+            if is_handed_over {
+                let Some(holder) = self.holder(address) else { return false };
+                arrived.push((address, holder));
             }
         }
-        !arrivals.is_empty()
+
+        for &(address, holder) in arrived.iter().rev() {
+            if let Some(pending) = self.pending.remove(&address) {
+                self.finish(now, address, pending, Some(holder), evidence);
+            }
+        }
+        !arrived.is_empty()
     }
 
-    /// Why the node `here` is acquiring an address right now, or releasing it.
+    /// Why the node `here` is acquiring an address right now, or releasing it. The move is not complete yet, so its entry may
+    /// give another reason.
     pub fn reason_now(
         &self,
         now: Instant,
@@ -444,94 +567,135 @@ impl History {
         acquiring: bool,
         evidence: &dyn Evidence,
     ) -> Reason {
-        let last = self.holder(address);
-        let manual = evidence.manual_move(address).map(|(to, _)| to);
-        let from = if acquiring { last.filter(|last| *last != here) } else { Some(here) };
-        let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let new = Pending { manual, ..Pending::new(now, from, obstacle) };
-        let known = self.pending.get(&address).or_else(|| self.parked.get(&address)).filter(|_| acquiring);
-        let one = known.map_or(new, |known| Pending { manual, ..known.clone() });
+        let manual = evidence.manual_move(address).map(|(target, _)| target);
+        let from = if acquiring { self.holder(address).filter(|holder| *holder != here) } else { Some(here) };
         // Where a released address goes is known only for a manual move.
-        let to = if acquiring { Some(here) } else { manual.filter(|to| *to != here) };
-        self.reason(now, address, &one, to, evidence)
+        let to = if acquiring { Some(here) } else { manual.filter(|target| *target != here) };
+        let obstacle = from.and_then(|from| evidence.obstacle(from, address));
+
+        // An acquisition ends the move that is in progress, if there is one. A release begins a new move.
+        let mut pending = match self.pending.get(&address).or_else(|| self.parked.get(&address)) {
+            Some(in_progress) if acquiring => in_progress.clone(),
+            _ => Pending::new(now, from, obstacle),
+        };
+        pending.manual = manual;
+        self.reason(now, address, &pending, to, evidence)
     }
 
-    /// Returns `holder` if an operator wanted the address there, once for each command.
+    /// Returns `holder` if an operator has moved the address there, but only once for each command.
     fn account_for_manual_move(
         &mut self,
         address: IpAddr,
         holder: Option<Member>,
         evidence: &dyn Evidence,
     ) -> Option<Member> {
-        let (to, at) = evidence.manual_move(address).filter(|(to, _)| Some(*to) == holder)?;
-        (self.accounted.insert(address, at) != Some(at)).then_some(to)
+        let (target, commanded_at) = evidence.manual_move(address)?;
+        if holder != Some(target) {
+            return None;
+        }
+
+        let last_accounted = self.accounted.insert(address, commanded_at);
+        if last_accounted == Some(commanded_at) { None } else { holder }
     }
 
-    /// Completes a move, unless the address may never have left the node that has it.
+    /// Completes a move that has ended at `to`, unless the address may never have left that node.
     fn finish(
         &mut self,
         now: Instant,
         address: IpAddr,
-        one: Pending,
+        pending: Pending,
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) {
-        // A reload that adds or changes a claim interrupts nothing.
-        let is_new_claim = || {
-            self.reloaded.is_some_and(|at| at.since(one.began).max(one.began.since(at)) < SETTLED)
-                && evidence.may_be_claimed(address)
-        };
-        let stage = match one.stage {
-            stage if one.from != to || one.released && !is_new_claim() => stage,
-            MoveStage::Resolved => MoveStage::Withdrawn,
-            MoveStage::Final | MoveStage::Provisional | MoveStage::Withdrawn => return,
-        };
-        let reason =
-            if one.unobserved { Reason::Unobserved } else { self.reason(now, address, &one, to, evidence) };
-        let began = if let Reason::Ineligible(_, Obstacle::Lost { heard: Some(heard) }) = &reason {
-            one.began.min(*heard)
+        // An address that is back on the same node was down only if that node has certainly released it.
+        let was_interrupted =
+            pending.from != to || (pending.released && !self.is_new_claim(address, pending.began, evidence));
+        let stage = if was_interrupted {
+            pending.stage
+        } else if pending.stage == MoveStage::Resolved {
+            MoveStage::Withdrawn
         } else {
-            one.began
+            return;
         };
-        let end = if to.is_some() { one.changed } else { now };
-        self.complete.push(Move {
-            began,
-            address,
-            from: one.from,
-            to,
-            downtime: end.since(began),
-            culprit: one.culprit.filter(|_| matches!(reason, Reason::Ineligible(..))),
-            reason,
-            stage,
-        });
+
+        let reason = if pending.unobserved {
+            Reason::Unobserved
+        } else {
+            self.reason(now, address, &pending, to, evidence)
+        };
+        let culprit = if matches!(reason, Reason::Ineligible(..)) { pending.culprit } else { None };
+
+        // A lost node may have stopped serving just after it was last heard, well before this node gave up on it.
+        let began = if let Reason::Ineligible(_, Obstacle::Lost { heard: Some(heard) }) = &reason {
+            pending.began.min(*heard)
+        } else {
+            pending.began
+        };
+        let ended = if to.is_some() { pending.changed } else { now };
+        let downtime = ended.since(began);
+
+        self.complete.push(Move { began, address, from: pending.from, to, downtime, reason, culprit, stage });
     }
 
+    /// Whether an address only seemed to leave at `began`, because a reload at about that time has added or changed its claim.
+    /// Such a reload interrupts nothing.
+    fn is_new_claim(&self, address: IpAddr, began: Instant, evidence: &dyn Evidence) -> bool {
+        let Some(reloaded) = self.reloaded else { return false };
+        let time_between = reloaded.since(began).max(began.since(reloaded));
+        time_between < SETTLED && evidence.may_be_claimed(address)
+    }
+
+    /// The reason for a move that ends at `to`. Several may apply, and the first that does is the answer.
     fn reason(
         &self,
         now: Instant,
         address: IpAddr,
-        one: &Pending,
+        pending: &Pending,
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) -> Reason {
-        let obstacle = one.best_obstacle(address, evidence);
-        let window = FAILBACK_WINDOW + evidence.failback_delay();
-        let has_returned = |node: Member| self.eligible.get(&node).is_some_and(|at| now.since(*at) < window);
-        match (one.from, obstacle, to) {
-            (_, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. }), _) if one.from == to => {
-                Reason::Reclaimed
-            }
-            (Some(from), Some(obstacle), _) => Reason::Ineligible(from, obstacle),
-            (_, None, Some(_)) if one.from == to && evidence.may_be_claimed(address) => Reason::Reclaimed,
-            (Some(from), None, Some(to)) if from == to => Reason::NotTaken(from),
-            (_, _, Some(_)) if one.manual == to => Reason::Manual,
-            _ if self.reloaded.is_some_and(|at| now.since(at) < RELOAD_WINDOW) => Reason::Reloaded,
-            (Some(_), None, Some(to)) if has_returned(to) => Reason::Failback(to),
-            (Some(from), None, Some(to)) if evidence.prefers(address, to, from) => Reason::Preferred(to),
-            (Some(_), None, Some(_)) => Reason::Rebalanced,
-            (None, _, Some(to)) => Reason::First(to),
-            (Some(from), None, None) => Reason::NotTaken(from),
-            (None, _, None) => Reason::Unobserved,
+        let obstacle = pending.best_obstacle(address, evidence);
+        let is_back = pending.from == to;
+
+        // An obstacle is the best explanation. A lost claim has a reason of its own if the address has stayed on its node.
+        if is_back && matches!(obstacle, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. })) {
+            return Reason::Reclaimed;
         }
+        if let Some(from) = pending.from {
+            if let Some(obstacle) = obstacle {
+                return Reason::Ineligible(from, obstacle);
+            }
+            if is_back {
+                return if evidence.may_be_claimed(address) {
+                    Reason::Reclaimed
+                } else {
+                    Reason::NotTaken(from)
+                };
+            }
+        }
+
+        // Next come the actions of an operator.
+        if to.is_some() && pending.manual == to {
+            return Reason::Manual;
+        }
+        if self.reloaded.is_some_and(|reloaded| now.since(reloaded) < RELOAD_WINDOW) {
+            return Reason::Reloaded;
+        }
+
+        // Otherwise the leader has acted by itself, and the reason has to be inferred from the two nodes.
+        match (pending.from, to) {
+            (Some(_), Some(to)) if self.has_just_returned(now, to, evidence) => Reason::Failback(to),
+            (Some(from), Some(to)) if evidence.prefers(address, to, from) => Reason::Preferred(to),
+            (Some(_), Some(_)) => Reason::Rebalanced,
+            (None, Some(to)) => Reason::First(to),
+            (Some(from), None) => Reason::NotTaken(from),
+            (None, None) => Reason::Unobserved,
+        }
+    }
+
+    /// Whether a node has become eligible so recently that a move to it counts as a failback.
+    fn has_just_returned(&self, now: Instant, node: Member, evidence: &dyn Evidence) -> bool {
+        let window = FAILBACK_WINDOW + evidence.failback_delay();
+        self.eligible.get(&node).is_some_and(|since| now.since(*since) < window)
     }
 }

@@ -1,4 +1,7 @@
 //! Why addresses move: as values, as metric labels and in words.
+//!
+//! The [history](super::history) gives each move a [`Reason`]. If the holder could no longer serve the address, that reason names
+//! the [`Obstacle`]. Reasons only explain a move afterwards; they do not cause one.
 
 use alloc::format;
 use alloc::string::String;
@@ -13,37 +16,37 @@ use crate::Member;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Reason {
-    /// Its holder could no longer serve it.
+    /// This node held the address, and could no longer serve it.
     Ineligible(Member, Obstacle),
-    /// An operator moved it.
+    /// An operator moved the address.
     Manual,
     /// The configuration was reloaded.
     Reloaded,
-    /// It failed back to this node.
+    /// The address failed back to this node, which has lately become eligible again.
     Failback(Member),
-    /// It failed back to this node, which its configuration prefers, although that has not been ineligible lately.
+    /// The address failed back to this node, which its configuration prefers, although the node has not been ineligible lately.
     Preferred(Member),
     /// Addresses were rebalanced.
     Rebalanced,
-    /// It was not served, and this node was the first that could.
+    /// The address was not served, and this node was the first that could serve it.
     First(Member),
-    /// This node released it, and no other acquired it.
+    /// This node released the address, and no other acquired it.
     NotTaken(Member),
-    /// It had vanished from this interface, and was restored.
+    /// The address had vanished from its interface, and was restored.
     Restored {
-        /// Its name.
+        /// The name of the interface.
         interface: String,
     },
-    /// Its holder had to claim it at the provider again.
+    /// The holder had to claim the address at the provider again.
     Reclaimed,
-    /// It moved to another interface of the same host.
+    /// The address moved to another interface of the same host.
     OtherInterface {
         /// The former interface.
         from: String,
-        /// The present one.
+        /// The present interface.
         to: String,
     },
-    /// It moved while this node could not observe the cluster.
+    /// The address moved while the recording node could not observe the cluster.
     Unobserved,
 }
 
@@ -53,37 +56,37 @@ pub enum Reason {
 pub enum Obstacle {
     /// The node has left the cluster.
     Removed,
-    /// The node is silent; when it was last heard, if that is known.
+    /// The node is silent.
     Lost {
-        /// That time.
+        /// When the node was last heard, if that is known.
         heard: Option<Instant>,
     },
     /// The node is banned.
     Banned,
     /// The node has been stopped with `ctdb stop`.
     Stopped,
-    /// From which other node it was drained, if that is known.
+    /// An operator has drained the node.
     Drained {
-        /// That node.
+        /// The other node on which the command was given, if that is known.
         from: Option<Member>,
     },
-    /// Its daemon is shutting down.
+    /// The node's daemon is shutting down.
     ShuttingDown,
-    /// It has no lease from a majority.
+    /// The node has no lease from a majority.
     NoQuorum,
-    /// Which check fails and what it printed, if that is known.
+    /// A health check of the node fails.
     Unhealthy {
-        /// That check, with its output.
+        /// The failing check and its output, if they are known.
         check: Option<String>,
     },
     /// No interface that the address may be on has a link.
     NoLink {
-        /// Those interfaces.
+        /// The names of those interfaces.
         interfaces: Vec<String>,
     },
-    /// A check that the address requires is down: which, and what it printed.
+    /// A check that the address requires is down.
     CheckDown {
-        /// That check, with its output.
+        /// The check and its output.
         check: String,
     },
     /// Another node has the `best` score. The weighted checks that are `down` here are up there.
@@ -95,28 +98,28 @@ pub enum Obstacle {
         /// The names of those checks.
         down: Vec<String>,
     },
-    /// Its kernel has refused the address.
+    /// The node's kernel has refused the address.
     KernelRefused,
     /// An event script has failed for the address.
     ScriptFailed,
-    /// Its own kernel drops the announcements of the address.
+    /// The node's own kernel drops the announcements of the address.
     AnnouncementsDropped,
     /// A route or rule of the address could not be installed.
     RoutesFailed,
-    /// Its `holder-endpoint` does not listen, so a load balancer cannot find it.
+    /// The node's `holder-endpoint` does not listen, so a load balancer cannot find it.
     EndpointDown,
-    /// Clients cannot reach this interface; `problem` follows its name in a sentence.
+    /// Clients cannot reach the address's interface.
     Unreachable {
-        /// Its name.
+        /// The name of the interface.
         interface: String,
-        /// What is wrong with it.
+        /// What is wrong with the interface, worded to follow its name in a sentence.
         problem: String,
     },
-    /// The node has it, but the provider has not confirmed that.
+    /// The node has the address, but the provider has not confirmed that.
     Unclaimed,
-    /// The node could not claim this address, which is the same or one of its group.
+    /// The node could not claim an address at the provider.
     ClaimRefused {
-        /// That address.
+        /// The address whose claim has failed: the one that moved, or another of its group.
         address: IpAddr,
         /// Why the claim has failed.
         problem: String,
@@ -131,27 +134,7 @@ impl Reason {
     /// The label `cause` of the metric that counts moves.
     pub const fn label(&self) -> &'static str {
         match self {
-            Self::Ineligible(_, obstacle) => match obstacle {
-                Obstacle::Removed => "removed",
-                Obstacle::Lost { .. } => "lost",
-                Obstacle::Banned => "banned",
-                Obstacle::Stopped => "stopped",
-                Obstacle::Drained { .. } => "drained",
-                Obstacle::ShuttingDown => "shutdown",
-                Obstacle::NoQuorum | Obstacle::PermitLost => "no_majority",
-                Obstacle::Unhealthy { .. } => "unhealthy",
-                Obstacle::CheckDown { .. } => "check",
-                Obstacle::LowerScore { .. } => "score",
-                Obstacle::NoLink { .. } | Obstacle::Unreachable { .. } => "no_link",
-                Obstacle::KernelRefused
-                | Obstacle::ScriptFailed
-                | Obstacle::AnnouncementsDropped
-                | Obstacle::ClaimRefused { .. }
-                | Obstacle::EndpointDown
-                | Obstacle::RoutesFailed => "refused",
-                Obstacle::Unclaimed => "claim",
-                Obstacle::Unknown => "unknown",
-            },
+            Self::Ineligible(_, obstacle) => obstacle.label(),
             Self::Manual => "by_hand",
             Self::Reloaded => "reload",
             Self::Failback(_) | Self::Preferred(_) | Self::First(_) => "node_ready",
@@ -163,7 +146,7 @@ impl Reason {
         }
     }
 
-    /// The node that it is about.
+    /// The node that the reason names, if any.
     pub(crate) const fn node_mut(&mut self) -> Option<&mut Member> {
         if let Self::Ineligible(node, _)
         | Self::Failback(node)
@@ -177,7 +160,7 @@ impl Reason {
         }
     }
 
-    /// The reason in words, given how a `node` and a `time` are written.
+    /// The reason in words. The caller supplies `node` and `time`, which format a node and an instant.
     pub fn describe(&self, node: &dyn Fn(Member) -> String, time: &dyn Fn(Instant) -> String) -> String {
         match self {
             Self::Ineligible(member, obstacle) => {
@@ -199,6 +182,32 @@ impl Reason {
 }
 
 impl Obstacle {
+    /// The label of a move that this obstacle has caused.
+    const fn label(&self) -> &'static str {
+        match self {
+            Self::Removed => "removed",
+            Self::Lost { .. } => "lost",
+            Self::Banned => "banned",
+            Self::Stopped => "stopped",
+            Self::Drained { .. } => "drained",
+            Self::ShuttingDown => "shutdown",
+            Self::NoQuorum | Self::PermitLost => "no_majority",
+            Self::Unhealthy { .. } => "unhealthy",
+            Self::CheckDown { .. } => "check",
+            Self::LowerScore { .. } => "score",
+            Self::NoLink { .. } | Self::Unreachable { .. } => "no_link",
+            Self::KernelRefused
+            | Self::ScriptFailed
+            | Self::AnnouncementsDropped
+            | Self::ClaimRefused { .. }
+            | Self::EndpointDown
+            | Self::RoutesFailed => "refused",
+            Self::Unclaimed => "claim",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    /// The obstacle in words that follow the name of its node.
     fn describe(&self, node: &dyn Fn(Member) -> String, time: &dyn Fn(Instant) -> String) -> String {
         match self {
             Self::Removed => "was removed".into(),
