@@ -1,10 +1,13 @@
 //! When an address is announced to its neighbours (gratuitous ARP, unsolicited neighbour advertisements).
+//!
+//! A holder announces an address in *rounds*, numbered from 0, for as long as it holds it. The first rounds follow each other
+//! quickly, and the later ones ever more slowly.
 
 use standin_base::time::Duration;
 
 /// Intervals between the first rounds: at once, then after 50 ms, 200 ms, 1 s and 3 s. The address has just moved, and a
 /// late packet of its previous holder may still turn caches back.
-const FIRST: [Duration; 4] = [
+const EARLY_INTERVALS: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(150),
     Duration::from_millis(800),
@@ -13,21 +16,29 @@ const FIRST: [Duration; 4] = [
 
 /// Later intervals; the last one repeats while the address is held. A switch port may start forwarding half a minute
 /// late (spanning tree), and routers may cache the previous holder for hours.
-const LATER: [u64; 8] = [3, 4, 5, 5, 5, 10, 20, 60];
+const LATER_INTERVAL_SECS: [u64; 8] = [3, 4, 5, 5, 5, 10, 20, 60];
 
 /// Thousands of addresses may arrive at once: each batch of this many is announced [`BATCH_DELAY`] after the previous.
-const BATCH: usize = 50;
+const BATCH_SIZE: usize = 50;
 const BATCH_DELAY: Duration = Duration::from_millis(5);
 
 /// How long after round `round` (from 0) the next one follows, while `scheduled` other addresses wait for theirs.
 pub fn interval(round: usize, scheduled: usize) -> Duration {
-    let later = || Duration::from_secs(LATER[(round - FIRST.len()).min(LATER.len() - 1)]);
-    FIRST.get(round).copied().unwrap_or_else(later) + BATCH_DELAY.times((scheduled / BATCH) as u64)
+    let base = match EARLY_INTERVALS.get(round) {
+        Some(interval) => *interval,
+        None => {
+            let index = (round - EARLY_INTERVALS.len()).min(LATER_INTERVAL_SECS.len() - 1);
+            Duration::from_secs(LATER_INTERVAL_SECS[index])
+        }
+    };
+
+    let batches_ahead = (scheduled / BATCH_SIZE) as u64;
+    base + BATCH_DELAY.times(batches_ahead)
 }
 
 /// Whether round `round` belongs to the first seconds after a move, in which old connections are reset too.
 pub const fn is_early(round: usize) -> bool {
-    round <= FIRST.len()
+    round <= EARLY_INTERVALS.len()
 }
 
 /// Whether other hosts can be reached over an interface.

@@ -1,4 +1,7 @@
-//! The cluster's start-up, during which each node that arrives gets its share at once.
+//! Tracks the cluster's start-up, during which each node that arrives gets its share of the addresses at once.
+//!
+//! *Failback* moves a served address to a node that has become available. It interrupts clients, so afterwards it happens only if
+//! it is configured. Without the exception for the start-up, the nodes that happen to start first would keep all addresses.
 
 use standin_base::time::{Duration, Instant};
 
@@ -11,7 +14,9 @@ const STARTUP_AFTER_ALL: Duration = Duration::from_secs(3);
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Failback {
+    /// Whether the start-up is over. It never begins again.
     started: bool,
+    /// When the start-up ends, or `None` until this node has had a lease.
     startup_ends: Option<Instant>,
 }
 
@@ -21,17 +26,20 @@ impl Failback {
         self.started
     }
 
-    /// Another node reports that the start-up is over.
+    /// Ends the start-up, because another node reports that it is over.
     pub const fn set_started(&mut self) {
         self.started = true;
     }
 
-    /// Called while this node has a lease. Every node tracks the start-up, because any may lead next.
+    /// Ends the start-up when it is due. Every node calls this while it has a lease, because any may lead next.
     pub fn poll_startup(&mut self, now: Instant, all_arrived: bool) {
         let ends = self.startup_ends.get_or_insert(now + STARTUP_MAX);
         if all_arrived {
             *ends = (*ends).min(now + STARTUP_AFTER_ALL);
         }
-        self.started |= now >= *ends;
+
+        if now >= *ends {
+            self.started = true;
+        }
     }
 }

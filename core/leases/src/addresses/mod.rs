@@ -1,11 +1,14 @@
-//! What a machine does with floating addresses that it holds by [leases](crate). Shared by the cluster machine
-//! and by CTDB's `--quorum`; nothing here knows either.
+//! What a machine does with the virtual IP addresses that it holds by [leases](crate). The cluster machine and CTDB's `--quorum`
+//! share this code, and it depends on neither.
+//!
+//! Nothing here decides whether a node *may* hold an address; the lease protocol does. These modules choose where the leader
+//! should move an address, carry out an assignment on the host, and record what has happened.
 //!
 //! | module | job |
 //! |---|---|
 //! | [`kernel`] | the host's interfaces and addresses, as last reported |
 //! | [`placement`] | the leader's decision: which node should hold each address |
-//! | [`failback`] | when a node that has returned may take addresses from others |
+//! | [`failback`] | whether the cluster is still starting, so that a node that arrives gets its share at once |
 //! | [`spread`] | the algorithms that balance addresses over nodes |
 //! | [`reconcile`] | the steps from what the kernel has to what the leases assign |
 //! | [`announce`] | when an address is announced to its neighbours |
@@ -21,3 +24,14 @@ pub mod placement;
 pub mod reason;
 pub mod reconcile;
 pub mod spread;
+
+use standin_base::time::Instant;
+
+/// The earlier of two deadlines, where `None` means that there is none.
+#[inline]
+fn earliest(first: Option<Instant>, second: Option<Instant>) -> Option<Instant> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
+    }
+}

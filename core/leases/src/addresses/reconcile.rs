@@ -1,7 +1,17 @@
-//! The steps from what the kernel has to what the leases assign, one address at a time.
+//! Finds the steps from the addresses that the kernel has to those that the leases assign, one address at a time.
 //!
-//! An address is checked whenever either changes. Each change is a job of its own, so a slow one delays no other
-//! address. An address that the host refuses is retried, and is not offered for a time that doubles.
+//! The [`Reconciler`] only keeps the books, and never decides whether this node may hold an address. Its caller drives it:
+//!
+//! 1. [`mark`](Reconciler::mark) an address whenever its assignment or the kernel's state of it changes.
+//! 2. Take each marked address from [`next_dirty`](Reconciler::next_dirty). If it is assigned here, ask for its
+//!    [`step`](Reconciler::step); otherwise remove it.
+//! 3. Run each addition or removal as a job of its own, so that a slow one delays no other address, and report that it has
+//!    [`started`](Reconciler::started) and [`finished`](Reconciler::finished).
+//!
+//! A failed removal is retried until it succeeds, because the next holder waits for it. A failed addition, or a failed event
+//! script in CTDB mode, is a *refusal*. The host then *withholds* the address: it lowers its [rank](crate::ranks) for it, so that
+//! the leader chooses a better host if there is one. If the address stays here, the host retries it. Both periods, the *back-off*,
+//! double with each failure.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -11,15 +21,17 @@ use standin_base::host::{AddressError, Placed};
 use standin_base::time::{Duration, Instant};
 
 use super::dropped::DroppedAnnouncements;
+use super::earliest;
 use crate::message::Lists;
 use crate::ranks::Rank;
 
-/// For how long a refused address is not offered, the first time.
+/// For how long a refused address is withheld, the first time.
 const WITHHELD: Duration = Duration::from_secs(10);
-/// When it is retried if no other node can serve it, the first time.
+/// How soon a refused address is retried if it stays assigned here, the first time.
 const RETRY: Duration = Duration::from_secs(1);
+/// How often [`WITHHELD`] and [`RETRY`] double.
 const DOUBLINGS_MAX: u32 = 4;
-/// For how long it is withheld at most while no other node serves it well.
+/// For how long a refused address is withheld at most while no other node serves it well.
 const TURN_AFTER: Duration = RETRY.times(1 << DOUBLINGS_MAX);
 /// A first failure is retried after this, and does not count: an interface may just have come or gone.
 const QUICK_RETRY: Duration = Duration::from_millis(10);
@@ -28,12 +40,15 @@ const QUICK_RETRY: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Refusal {
-    /// The kernel has the address, but a script failed.
+    /// True if the kernel has the address but a script has failed, false if the kernel has refused it.
     by_script: bool,
-    /// Until when the address is not offered; never, if it is offered.
-    until: Instant,
-    /// When it is retried if it is assigned here all the same; never, if it may be tried now.
-    retry: Instant,
+    /// Until when the address is withheld, or [`Instant::NEVER`] if it is not withheld.
+    #[cfg_attr(feature = "serde", serde(alias = "until"))]
+    withheld_until: Instant,
+    /// When the address is retried if it stays assigned here, or [`Instant::NEVER`] if it may be tried now.
+    #[cfg_attr(feature = "serde", serde(alias = "retry"))]
+    retry_at: Instant,
+    /// How many failures have counted.
     count: u32,
     /// A failure before this, of an attempt that was [brought forward](Reconciler::retry_soon), does not count.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -43,23 +58,64 @@ struct Refusal {
     #[cfg_attr(feature = "serde", serde(default))]
     useless_until: Option<Instant>,
     /// Before this, the back-off is not [cut short](Reconciler::give_turns).
-    #[cfg_attr(feature = "serde", serde(default))]
-    turn: Instant,
-    /// When the last failure that counts has happened.
-    #[cfg_attr(feature = "serde", serde(default))]
-    failed: Instant,
+    #[cfg_attr(feature = "serde", serde(default, alias = "turn"))]
+    earliest_turn: Instant,
+    /// The time of the last failure that has counted.
+    #[cfg_attr(feature = "serde", serde(default, alias = "failed"))]
+    failed_at: Instant,
 }
 
 impl Refusal {
+    /// The kernel's first failure, which does not count and withholds nothing.
+    fn tolerated(now: Instant) -> Self {
+        Self {
+            by_script: false,
+            withheld_until: Instant::NEVER,
+            retry_at: now + QUICK_RETRY,
+            count: 0,
+            counts_from: now,
+            useless_until: None,
+            earliest_turn: now,
+            failed_at: now,
+        }
+    }
+
+    /// A failure that counts, after `earlier_count` others that have counted.
+    fn counted(now: Instant, earlier_count: u32, by_script: bool) -> Self {
+        let factor = 1 << earlier_count.min(DOUBLINGS_MAX);
+        let retry_at = now + RETRY.times(factor);
+        Self {
+            by_script,
+            withheld_until: now + WITHHELD.times(factor),
+            retry_at,
+            count: earlier_count.saturating_add(1),
+            counts_from: now,
+            // A host whose script has failed still has the address, and may serve some clients.
+            useless_until: if by_script { None } else { Some(retry_at) },
+            earliest_turn: now,
+            failed_at: now,
+        }
+    }
+
+    fn is_withheld(&self) -> bool {
+        self.withheld_until != Instant::NEVER
+    }
+
+    /// Whether the address must not be added before its retry is due.
+    fn delays_adding(&self) -> bool {
+        !self.by_script && self.retry_at != Instant::NEVER
+    }
+
+    /// When the next of its periods ends, or [`Instant::NEVER`] if all have ended.
     fn due(&self) -> Instant {
-        self.until.min(self.retry).min(self.useless_until.unwrap_or(Instant::NEVER))
+        self.withheld_until.min(self.retry_at).min(self.useless_until.unwrap_or(Instant::NEVER))
     }
 }
 
 /// What to do about an address that is assigned here.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Step {
-    /// Where it is and should not be.
+    /// The interfaces from which the address must be removed, because it belongs on another.
     pub remove: Vec<Placed>,
     /// What follows the removals.
     pub then: Then,
@@ -68,11 +124,11 @@ pub struct Step {
 /// The state of an address on the interface where it belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Then {
-    /// It is there.
+    /// The address is there.
     Present,
-    /// It must be added.
+    /// The address must be added.
     Add,
-    /// It was refused, and is retried later.
+    /// The address was refused, and is retried later.
     Wait,
 }
 
@@ -80,16 +136,19 @@ pub enum Then {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Reconciler {
+    /// The addresses to check.
     dirty: BTreeSet<IpAddr>,
     /// How many jobs are changing each address.
     in_flight: BTreeMap<IpAddr, u32>,
+    /// A refusal is kept after its back-off, until the address is accepted, so that the next one lasts longer.
     refusals: BTreeMap<IpAddr, Refusal>,
     /// The earliest time at which a refusal is due.
     refusal_due: Option<Instant>,
     /// Addresses that could not be removed, and when that is retried.
     stuck: BTreeMap<IpAddr, Instant>,
+    /// Counts the changes of ranks that `refusals` cause.
     revision: u64,
-    /// Its addresses are withheld like refused ones.
+    /// The addresses whose announcements the kernel drops. They are withheld like refused ones.
     pub dropped: DroppedAnnouncements,
 }
 
@@ -105,7 +164,10 @@ impl Reconciler {
         self.stuck.clear();
         self.dropped.reset();
         self.refusal_due = None;
-        self.revision += u64::from(!core::mem::take(&mut self.refusals).is_empty());
+        if !self.refusals.is_empty() {
+            self.refusals.clear();
+            self.revision += 1;
+        }
     }
 
     /// Whether a check is scheduled.
@@ -113,7 +175,7 @@ impl Reconciler {
         !self.dirty.is_empty()
     }
 
-    /// The next address to check.
+    /// Removes and returns the next address to check.
     pub fn next_dirty(&mut self) -> Option<IpAddr> {
         self.dirty.pop_first()
     }
@@ -134,57 +196,72 @@ impl Reconciler {
         if self.stuck.is_empty() && self.refusal_due.is_none() {
             return self.dropped.next_deadline();
         }
-        let retries = self.refusal_due.into_iter().chain(self.stuck.values().copied());
-        retries.chain(self.dropped.next_deadline()).min()
+
+        let next_removal = self.stuck.values().copied().min();
+        let next_retry = earliest(self.refusal_due, next_removal);
+        earliest(next_retry, self.dropped.next_deadline())
     }
 
     /// Schedules the retries that are due, and offers again what has been withheld long enough.
     #[inline]
     pub fn poll(&mut self, now: Instant) {
         if !self.stuck.is_empty() || self.refusal_due.is_some() {
-            self.poll_retries(now);
+            self.poll_removals(now);
+            self.poll_refusals(now);
         }
     }
 
-    fn poll_retries(&mut self, now: Instant) {
-        self.dirty.extend(self.stuck.extract_if(.., |_, at| now >= *at).map(|(address, _)| address));
+    fn poll_removals(&mut self, now: Instant) {
+        for (address, _) in self.stuck.extract_if(.., |_, retry_at| now >= *retry_at) {
+            self.dirty.insert(address);
+        }
+    }
+
+    fn poll_refusals(&mut self, now: Instant) {
         if self.refusal_due.is_none_or(|due| now < due) {
             return;
         }
+
         for (address, refusal) in &mut self.refusals {
-            if now >= refusal.retry {
-                refusal.retry = Instant::NEVER;
+            if now >= refusal.retry_at {
+                refusal.retry_at = Instant::NEVER;
                 self.dirty.insert(*address);
             }
-            self.revision += u64::from(refusal.useless_until.take_if(|until| now >= *until).is_some());
-            if now >= refusal.until {
-                refusal.until = Instant::NEVER;
+            if refusal.useless_until.is_some_and(|until| now >= until) {
+                refusal.useless_until = None;
+                self.revision += 1;
+            }
+            if now >= refusal.withheld_until {
+                refusal.withheld_until = Instant::NEVER;
                 self.revision += 1;
             }
         }
+
         self.refusal_due =
             self.refusals.values().map(Refusal::due).filter(|due| *due != Instant::NEVER).min();
     }
 
     /// The next step for an address that the kernel has at `places`, and that belongs at `target`.
     pub fn step(&self, target: &Placed, places: Vec<Placed>) -> Step {
-        let (there, remove): (Vec<_>, _) =
+        let (on_target, elsewhere): (Vec<_>, Vec<_>) =
             places.into_iter().partition(|place| place.interface == target.interface);
-        let waits = |refusal: &Refusal| !refusal.by_script && refusal.retry != Instant::NEVER;
-        let then = match there.is_empty() {
-            false => Then::Present,
-            true if self.refusals.get(&target.address).is_some_and(waits) => Then::Wait,
-            true => Then::Add,
+
+        let then = if !on_target.is_empty() {
+            Then::Present
+        } else if self.refusals.get(&target.address).is_some_and(Refusal::delays_adding) {
+            Then::Wait
+        } else {
+            Then::Add
         };
-        Step { remove, then }
+        Step { remove: elsewhere, then }
     }
 
-    /// A job that adds or removes an address has started.
+    /// Records that a job which adds or removes an address has started.
     pub fn started(&mut self, address: IpAddr) {
         *self.in_flight.entry(address).or_default() += 1;
     }
 
-    /// Such a job has ended. Returns whether it succeeded.
+    /// Records that a job which adds or removes an address has ended. Returns whether it succeeded.
     pub fn finished(
         &mut self,
         now: Instant,
@@ -192,34 +269,44 @@ impl Reconciler {
         adding: bool,
         result: Result<(), AddressError>,
     ) -> bool {
-        match self.in_flight.get_mut(&address) {
-            Some(count @ 2..) => *count -= 1,
-            _ => drop(self.in_flight.remove(&address)),
+        if let Some(jobs) = self.in_flight.get_mut(&address)
+            && *jobs > 1
+        {
+            *jobs -= 1;
+        } else {
+            self.in_flight.remove(&address);
         }
+
         let succeeded = matches!(result, Ok(()) | Err(AddressError::Unchanged));
-        match (adding, succeeded) {
-            (false, false) => {
-                self.stuck.insert(address, now + QUICK_RETRY);
-                return false;
+        if adding {
+            let by_script = false;
+            if succeeded {
+                self.accept(address, by_script);
+            } else {
+                self.refuse(now, address, by_script);
             }
-            (false, true) => {}
-            (true, false) => self.refuse(now, address, false),
-            (true, true) => self.accept(address, false),
+        } else if !succeeded {
+            // The address is not marked until the retry is due, or the caller would repeat the removal without a pause.
+            self.stuck.insert(address, now + QUICK_RETRY);
+            return false;
         }
+
+        // The assignment may have changed while the job was running.
         self.mark(address);
         succeeded
     }
 
-    /// Whether an address is withheld because this host has refused it.
+    /// Whether an address is withheld, because this host has refused it or drops its announcements.
     pub fn refuses(&self, address: IpAddr) -> bool {
-        self.refusal(address).is_some() || self.dropped.withholds(address)
+        self.withholding_refusal(address).is_some() || self.dropped.withholds(address)
     }
 
-    fn refusal(&self, address: IpAddr) -> Option<&Refusal> {
-        self.refusals.get(&address).filter(|refusal| refusal.until != Instant::NEVER)
+    /// The refusal of an address, if the address is withheld because of it.
+    fn withholding_refusal(&self, address: IpAddr) -> Option<&Refusal> {
+        self.refusals.get(&address).filter(|refusal| refusal.is_withheld())
     }
 
-    /// The kernel, or the script, that had refused an address has accepted it.
+    /// Records that the kernel, or a script, has accepted an address. That ends only a refusal by the same one of the two.
     pub fn accept(&mut self, address: IpAddr, by_script: bool) {
         if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
             self.refusals.remove(&address);
@@ -227,93 +314,81 @@ impl Reconciler {
         }
     }
 
-    /// The kernel, or a script, has refused an address.
+    /// Records that the kernel, or a script, has refused an address.
     pub fn refuse(&mut self, now: Instant, address: IpAddr, by_script: bool) {
         let refusal = match self.refusals.get(&address) {
-            Some(&earlier) if now < earlier.counts_from => Refusal { retry: earlier.counts_from, ..earlier },
-            None if !by_script => Refusal {
-                by_script,
-                until: Instant::NEVER,
-                retry: now + QUICK_RETRY,
-                count: 0,
-                counts_from: now,
-                useless_until: None,
-                failed: now,
-                turn: now,
-            },
+            // An attempt that was brought forward has failed, so the retry returns to its regular time.
+            Some(&earlier) if now < earlier.counts_from => {
+                Refusal { retry_at: earlier.counts_from, ..earlier }
+            }
+            None if !by_script => Refusal::tolerated(now),
             earlier => {
-                let count = earlier.map_or(0, |refusal| refusal.count);
-                let factor = 1 << count.min(DOUBLINGS_MAX);
+                let earlier_count = earlier.map_or(0, |refusal| refusal.count);
                 self.revision += 1;
-                let (until, retry) = (now + WITHHELD.times(factor), now + RETRY.times(factor));
-                let (count, useless_until) = (count.saturating_add(1), (!by_script).then_some(retry));
-                Refusal {
-                    by_script,
-                    until,
-                    retry,
-                    count,
-                    counts_from: now,
-                    failed: now,
-                    useless_until,
-                    turn: now,
-                }
+                Refusal::counted(now, earlier_count, by_script)
             }
         };
-        self.refusal_due = self.refusal_due.into_iter().chain([refusal.due()]).min();
+
+        self.refusal_due = earliest(self.refusal_due, Some(refusal.due()));
         self.refusals.insert(address, refusal);
     }
 
-    /// Has a refused address tried again within a second, however often it has failed.
+    /// Brings the retry of a refused address forward to within a second, however often it has failed.
     pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
         if let Some(refusal) = self.refusals.get_mut(&address) {
-            refusal.counts_from = refusal.retry;
-            refusal.retry = refusal.retry.min(now + RETRY);
-            self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry));
+            refusal.counts_from = refusal.retry_at;
+            refusal.retry_at = refusal.retry_at.min(now + RETRY);
+            self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry_at));
         }
     }
 
-    /// Ends the back-off of each address that the kernel has refused, 16 s after the last failure. While an address `must_wait`,
-    /// and for `delay` after that, its back-off goes on.
+    /// Gives this host another *turn* at each address that its kernel has refused: it stops withholding the address 16 s after the
+    /// last failure. While an address `must_wait`, and for `delay` after that, its back-off goes on.
     ///
-    /// Only an attempt shows a repair, and it interrupts the holder. A healthy one is worth minutes of patience, but an impaired
-    /// one would otherwise keep some clients waiting for as long. Ten calls a second suffice.
+    /// Only an attempt shows whether the fault is repaired, and it interrupts the present holder. A healthy holder should be left
+    /// alone for minutes, but an impaired one would keep some clients waiting for as long. Ten calls a second suffice.
     pub fn give_turns(&mut self, now: Instant, delay: Duration, must_wait: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
-            if refusal.by_script || refusal.until == Instant::NEVER {
+            if refusal.by_script || !refusal.is_withheld() {
                 continue;
             }
+
             if must_wait(*address) {
-                refusal.turn = now + delay;
-            } else if now >= refusal.turn.max(refusal.failed + TURN_AFTER) {
-                refusal.until = Instant::NEVER;
+                refusal.earliest_turn = now + delay;
+            } else if now >= refusal.earliest_turn && now >= refusal.failed_at + TURN_AFTER {
+                refusal.withheld_until = Instant::NEVER;
                 self.revision += 1;
             }
         }
     }
 
-    /// Ends the back-off of `these` addresses, if the kernel has refused them. A further failure still counts as a repeated one.
-    pub fn end_backoffs(&mut self, now: Instant, these: impl Fn(IpAddr) -> bool) {
+    /// Ends the back-off of the selected addresses, if the kernel has refused them. A further failure still counts as a repeated one.
+    pub fn end_backoffs(&mut self, now: Instant, is_selected: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
-            if !refusal.by_script && refusal.until != Instant::NEVER && these(*address) {
-                refusal.until = Instant::NEVER;
+            if !refusal.by_script && refusal.is_withheld() && is_selected(*address) {
+                refusal.withheld_until = Instant::NEVER;
                 refusal.useless_until = None;
-                refusal.retry = refusal.retry.min(now);
+                refusal.retry_at = refusal.retry_at.min(now);
                 self.refusal_due = Some(now);
                 self.revision += 1;
             }
         }
     }
 
-    /// Ranks the addresses that have a working interface. None gets more than the rank of the `host`.
-    pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host: Rank) -> Lists {
-        let rank = |address| match self.refusal(address) {
-            Some(Refusal { useless_until: Some(_), .. }) => Rank::Useless,
+    /// Ranks the `available` addresses, which are those that have a working interface. None gets more than `host_rank`.
+    pub fn offers(&self, available: impl Iterator<Item = IpAddr>, host_rank: Rank) -> Lists {
+        Lists::from_ranks(available.map(|address| (address, self.rank(address).min(host_rank))))
+    }
+
+    /// The highest rank that refusals and dropped announcements leave for an address.
+    fn rank(&self, address: IpAddr) -> Rank {
+        match self.withholding_refusal(address) {
+            Some(refusal) if refusal.useless_until.is_some() => Rank::Useless,
             _ if self.dropped.withholds(address) => Rank::Impaired,
-            None => Rank::Full,
-            Some(Refusal { by_script: true, .. }) => Rank::LastResort,
+            Some(refusal) if refusal.by_script => Rank::LastResort,
             Some(_) => Rank::Impaired,
-        };
-        Lists::from_ranks(available.map(|address| (address, rank(address).min(host))))
+            None => Rank::Full,
+        }
     }
 }
 
@@ -321,32 +396,55 @@ impl Reconciler {
 mod tests {
     use super::*;
 
+    const ADDRESS: IpAddr = IpAddr::V4(core::net::Ipv4Addr::new(10, 0, 0, 1));
+
+    fn kernel_refuses(reconciler: &mut Reconciler, now: Instant) {
+        let by_script = false;
+        reconciler.refuse(now, ADDRESS, by_script);
+    }
+
+    /// A reconciler whose kernel has refused [`ADDRESS`] this often, all at the start.
+    fn after_failures(count: u32) -> Reconciler {
+        let mut reconciler = Reconciler::default();
+        for _ in 0..count {
+            kernel_refuses(&mut reconciler, Instant::START);
+        }
+        reconciler
+    }
+
     #[test]
     fn a_host_is_useless_until_its_back_off_ends_although_it_retries_earlier() {
-        let address = IpAddr::from([10, 0, 0, 1]);
-        let (mut host, mut now) = (Reconciler::default(), Instant::START);
         // The first failure does not count, and the fourth has a back-off of four seconds.
-        (0..4).for_each(|_| host.refuse(now, address, false));
+        let mut reconciler = after_failures(4);
+        let mut now = Instant::START;
+
         let mut ranks = Vec::new();
         for _ in 0..4 {
-            host.retry_soon(now, address);
+            reconciler.retry_soon(now, ADDRESS);
             now += RETRY;
-            host.poll(now);
-            ranks.push(host.offers([address].into_iter(), Rank::Full).rank(address));
-            host.refuse(now, address, false);
+            reconciler.poll(now);
+            ranks.push(reconciler.offers([ADDRESS].into_iter(), Rank::Full).rank(ADDRESS));
+            kernel_refuses(&mut reconciler, now);
         }
+
         assert_eq!(ranks, [Rank::Useless, Rank::Useless, Rank::Useless, Rank::Impaired]);
     }
 
     #[test]
+    fn a_first_failure_only_causes_a_quick_retry() {
+        let reconciler = after_failures(1);
+        assert!(!reconciler.refuses(ADDRESS));
+        assert_eq!(reconciler.next_deadline(), Some(Instant::START + QUICK_RETRY));
+    }
+
+    #[test]
     fn an_address_is_withheld_after_the_second_failure_until_a_reset() {
-        let (now, address) = (Instant::START, IpAddr::from([10, 0, 0, 1]));
-        let mut host = Reconciler::default();
-        host.refuse(now, address, false);
-        assert_eq!((host.refuses(address), host.next_deadline()), (false, Some(now + QUICK_RETRY)));
-        host.refuse(now, address, false);
-        assert_eq!((host.refuses(address), host.refusals[&address].due()), (true, now + RETRY));
-        host.reset();
-        assert_eq!((host.revision(), host.next_deadline()), (2, None));
+        let mut reconciler = after_failures(2);
+        assert!(reconciler.refuses(ADDRESS));
+        assert_eq!(reconciler.refusals[&ADDRESS].due(), Instant::START + RETRY);
+
+        reconciler.reset();
+        assert_eq!(reconciler.revision(), 2);
+        assert_eq!(reconciler.next_deadline(), None);
     }
 }
