@@ -1,7 +1,13 @@
 //! The leader's decision: which node should hold each address.
 //!
-//! Manual moves, preferences and groups pin an address to one node. All other addresses are [spread](super::spread)
-//! over the nodes that offer them.
+//! The result is only a goal. The leader assigns an address to its new node after the former holder has released it or has lost
+//! its lease, so a mistake here cannot put an address on two hosts.
+//!
+//! [`Policy::place`] works from the nodes' reports, in three steps:
+//!
+//! 1. For each address, only the nodes with a lease and the highest [rank](crate::ranks) compete. They are said to *offer* it.
+//! 2. Manual moves, preferences and groups *pin* an address to one of those nodes.
+//! 3. All other addresses are [spread](super::spread) over the nodes that offer them.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -23,7 +29,7 @@ const ALGORITHM_ADDRESSES_MAX: usize = 500;
 pub struct Preference {
     /// The address.
     pub address: IpAddr,
-    /// The nodes it prefers, the best first.
+    /// The own addresses of the nodes that it prefers, the best first.
     pub nodes: Vec<IpAddr>,
     /// Addresses of one group are served by one node.
     pub group: Option<String>,
@@ -37,7 +43,7 @@ pub struct Policy<'a> {
     pub manual: &'a BTreeMap<IpAddr, Member>,
     /// One more than the highest node number.
     pub numbers: usize,
-    /// The number of the node with an address.
+    /// Finds the number of a node by its own address, as a [`Preference`] names it.
     pub number_of: &'a dyn Fn(IpAddr) -> Option<Member>,
     /// How addresses without a preference are distributed.
     pub algorithm: Algorithm,
@@ -47,154 +53,243 @@ pub struct Policy<'a> {
     pub failback: bool,
 }
 
-/// Where operators have moved addresses. Of two nodes that claim one, the later move went to the one that does not hold
-/// it yet.
+/// Where operators have moved addresses, according to the nodes that want them.
 pub fn manual_moves(reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
-    let mut moves: Vec<(bool, IpAddr, Member)> = Vec::new();
+    let mut completed = BTreeMap::new();
+    let mut pending = BTreeMap::new();
     for (member, report) in reports {
         let Lists { wants, holds, .. } = report.lists();
-        moves.extend(wants.iter().map(|address| (!holds.contains(address), *address, *member)));
+        for address in wants {
+            let moves = if holds.contains(address) { &mut completed } else { &mut pending };
+            moves.insert(*address, *member);
+        }
     }
-    moves.sort_by_key(|(pending, ..)| *pending);
-    moves.into_iter().map(|(_, address, member)| (address, member)).collect()
+
+    // If two nodes want an address, the later command has named the one that does not hold it yet, so that one wins.
+    let mut moves = completed;
+    moves.extend(pending);
+    moves
 }
 
 impl Policy<'_> {
     /// The node that should hold each address, among those that have reported. Addresses that none can serve are absent.
     pub fn place(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
-        let (mut reports, offered) = with_best_ranks(reports);
+        let mut reports = reports.to_vec();
+        let offered_count = promote_best_ranks(&mut reports);
         let pinned = self.pinned(&reports);
+
+        // The board has room only for the known node numbers. If two nodes report holding an address, the last one counts, so
+        // the reports are sorted to make the result independent of their order.
         reports.retain(|(member, _)| (member.0 as usize) < self.numbers);
         reports.sort_by_key(|(member, _)| *member);
-        let mut known = all_offers(&reports);
-        reports.iter().for_each(|(_, report)| known.merge(&report.lists().holds));
-        let mut board = Board::new(self.numbers, known.into_iter(), self.takeover);
-        for (member, report) in &reports {
-            let node = member.0 as usize;
-            report.lists().holds.iter().for_each(|address| board.claim(node, *address));
-            let allowed = offers(report).filter(|address| pinned.get(*address).is_none_or(|to| to == member));
-            allowed.for_each(|address| board.offer(node, *address));
-        }
-        match self.algorithm {
-            _ if offered > ALGORITHM_ADDRESSES_MAX => even_numbers::run(&mut board, !self.failback),
-            Algorithm::Deterministic => deterministic::run(&mut board, &[]),
-            // Where offers differ, CTDB's algorithm may undo its last result, and every move causes another placement.
-            Algorithm::NonDeterministic => even_numbers::run(&mut board, !self.failback),
-            Algorithm::Lcp2 => lcp2::run(&mut board, &[], !self.failback),
-        }
+        let mut board = self.board(&reports, &pinned);
+        self.spread(&mut board, offered_count);
+
         board.into_holders().filter_map(|(address, node)| Some((address, Member(node? as u32)))).collect()
     }
 
     /// The part of [`place`](Self::place) that does not depend on the spreading of addresses.
     pub fn place_pinned(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
-        self.pinned(&with_best_ranks(reports).0)
+        let mut reports = reports.to_vec();
+        promote_best_ranks(&mut reports);
+        self.pinned(&reports)
+    }
+
+    /// A board with what each node holds and offers. A pinned address is offered by its node alone, so any algorithm puts it there.
+    fn board(&self, reports: &[(Member, Report)], pinned: &BTreeMap<IpAddr, Member>) -> Board {
+        let mut known = all_offers(reports);
+        for (_, report) in reports {
+            known.merge(&report.lists().holds);
+        }
+
+        let mut board = Board::new(self.numbers, known.into_iter(), self.takeover);
+        for (member, report) in reports {
+            let node = member.0 as usize;
+            for address in &report.lists().holds {
+                board.claim(node, *address);
+            }
+
+            if report.leased {
+                for address in &report.lists().offers {
+                    if pinned.get(address).is_none_or(|target| target == member) {
+                        board.offer(node, *address);
+                    }
+                }
+            }
+        }
+        board
+    }
+
+    /// Rearranges the board with the configured algorithm.
+    fn spread(&self, board: &mut Board, offered_count: usize) {
+        let no_failback = !self.failback;
+        if offered_count > ALGORITHM_ADDRESSES_MAX {
+            even_numbers::run(board, no_failback);
+            return;
+        }
+
+        match self.algorithm {
+            Algorithm::Deterministic => deterministic::run(board, &[]),
+            // CTDB's algorithm of this name would never come to rest: where offers differ it may undo its last result, and every
+            // move causes another placement.
+            Algorithm::NonDeterministic => even_numbers::run(board, no_failback),
+            Algorithm::Lcp2 => lcp2::run(board, &[], no_failback),
+        }
     }
 
     /// The addresses that may be on one node only, and that node.
     fn pinned(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
         let mut pinned = BTreeMap::new();
         for group in self.groups() {
-            if let Some(to) = self.node_for(&group, reports) {
-                pinned.extend(group.iter().map(|one| (one.address, to)));
+            if let Some(target) = self.node_for(&group, reports) {
+                pinned.extend(group.iter().map(|preference| (preference.address, target)));
             }
         }
-        for (address, to) in self.manual {
-            let can_serve = |(member, report): &(Member, Report)| {
-                member == to && report.leased && report.lists().offers.contains(address)
-            };
-            if reports.iter().any(can_serve) {
-                pinned.entry(*address).or_insert(*to);
+
+        // An operator can also move an address that has no preference, and is therefore in none of the groups.
+        for (address, target) in self.manual {
+            let can_serve = reports.iter().any(|(member, report)| {
+                member == target && report.leased && report.lists().offers.contains(address)
+            });
+            if can_serve {
+                pinned.entry(*address).or_insert(*target);
             }
         }
         pinned
     }
 
-    /// The preferences by group, in the order of their first addresses. An address without a group forms its own.
-    /// It is left out if it prefers no node and was not moved by hand.
+    /// The preferences by group, in the order of their first addresses. An address without a group forms its own, but is left
+    /// out if it prefers no node and was not moved by hand.
     fn groups(&self) -> Vec<Vec<&Preference>> {
         let mut groups: Vec<Vec<&Preference>> = Vec::new();
-        let mut indices = BTreeMap::new();
-        let may_be_pinned = |one: &&Preference| {
-            one.group.is_some() || !one.nodes.is_empty() || self.manual.contains_key(&one.address)
-        };
-        for one in self.preferences.iter().filter(may_be_pinned) {
-            let index = one.group.as_ref().map(|name| *indices.entry(name).or_insert(groups.len()));
-            match index.and_then(|index| groups.get_mut(index)) {
-                Some(group) => group.push(one),
-                None => groups.push(Vec::from([one])),
+        let mut index_by_name = BTreeMap::new();
+        for preference in self.preferences {
+            if let Some(name) = &preference.group {
+                let index = *index_by_name.entry(name).or_insert(groups.len());
+                match groups.get_mut(index) {
+                    Some(group) => group.push(preference),
+                    None => groups.push(Vec::from([preference])),
+                }
+            } else if !preference.nodes.is_empty() || self.manual.contains_key(&preference.address) {
+                groups.push(Vec::from([preference]));
             }
         }
         groups
     }
 
-    /// The node that a group is pinned to; none if it is spread with the other addresses.
+    /// The node that a group is pinned to, or `None` if its addresses are spread with the others.
     fn node_for(&self, group: &[&Preference], reports: &[(Member, Report)]) -> Option<Member> {
-        let manual = group.iter().find_map(|one| self.manual.get(&one.address)).copied();
-        if manual.is_none() && matches!(group, [one] if one.nodes.is_empty()) {
+        // Only an operator can pin a single address that prefers no node.
+        let manual = group.iter().find_map(|preference| self.manual.get(&preference.address)).copied();
+        let is_unconstrained = matches!(group, [preference] if preference.nodes.is_empty());
+        if is_unconstrained && manual.is_none() {
             return None;
         }
-        // An address that no node offers is no reason to split its group.
-        let is_offered = |address| reports.iter().any(|(_, report)| report.lists().offers.contains(address));
-        let offered: Vec<&IpAddr> =
-            group.iter().map(|one| &one.address).filter(|one| is_offered(*one)).collect();
-        let serves_all = |report: &Report| offered.iter().all(|one| report.lists().offers.contains(*one));
-        let able: Vec<_> = reports.iter().filter(|(_, report)| report.leased && serves_all(report)).collect();
-        let is_able = |wanted: &Member| able.iter().any(|(member, _)| member == wanted);
 
-        let manual = manual.filter(is_able);
-        if manual.is_some() || matches!(group, [one] if one.nodes.is_empty()) {
-            return manual;
+        let candidates = Candidates::for_group(group, reports);
+        if let Some(target) = manual
+            && candidates.contains(target)
+        {
+            return Some(target);
         }
-        let held =
-            |report: &Report| group.iter().filter(|one| report.lists().holds.contains(&one.address)).count();
-        let holder =
-            able.iter().filter(|(_, report)| held(report) > 0).max_by_key(|(_, report)| held(report));
-        let holder = holder.map(|(member, _)| *member);
-        let mut preferred =
-            group.iter().flat_map(|one| &one.nodes).filter_map(|node| (self.number_of)(*node));
-        let preferred = preferred.find(is_able);
-        let least_loaded = || {
-            let least = able.iter().min_by_key(|(member, report)| (report.lists().holds.len(), *member));
-            least.filter(|_| group.len() > 1).map(|(member, _)| *member)
-        };
-        if self.failback { preferred.or(holder) } else { holder.or(preferred) }.or_else(least_loaded)
+        if is_unconstrained {
+            return None;
+        }
+
+        let holder = candidates.main_holder(group);
+        let preferred = group
+            .iter()
+            .flat_map(|preference| &preference.nodes)
+            .filter_map(|node| (self.number_of)(*node))
+            .find(|member| candidates.contains(*member));
+        let chosen = if self.failback { preferred.or(holder) } else { holder.or(preferred) };
+
+        // Spreading would split a group of several addresses, so such a group is pinned even if it has no reason to go anywhere.
+        if chosen.is_none() && group.len() > 1 {
+            return candidates.least_loaded();
+        }
+        chosen
     }
 }
 
-/// What a node offers; nothing without a lease.
-fn offers(report: &Report) -> impl Iterator<Item = &IpAddr> {
-    report.lists().offers.iter().filter(|_| report.leased)
+/// The nodes that could serve a whole group, with their reports.
+struct Candidates<'a>(Vec<&'a (Member, Report)>);
+
+impl<'a> Candidates<'a> {
+    fn for_group(group: &[&Preference], reports: &'a [(Member, Report)]) -> Self {
+        // An address that no node offers is no reason to split its group.
+        let required: Vec<IpAddr> = group
+            .iter()
+            .map(|preference| preference.address)
+            .filter(|address| reports.iter().any(|(_, report)| report.lists().offers.contains(address)))
+            .collect();
+
+        let candidates = reports.iter().filter(|(_, report)| {
+            report.leased && required.iter().all(|address| report.lists().offers.contains(address))
+        });
+        Self(candidates.collect())
+    }
+
+    fn contains(&self, wanted: Member) -> bool {
+        self.0.iter().any(|(member, _)| *member == wanted)
+    }
+
+    /// The candidate that holds the most addresses of the group, if any holds one. Of equals, the last is chosen.
+    fn main_holder(&self, group: &[&Preference]) -> Option<Member> {
+        let held_counts = self.0.iter().map(|(member, report)| {
+            let held = group.iter().filter(|preference| report.lists().holds.contains(&preference.address));
+            (*member, held.count())
+        });
+        let (member, _) = held_counts.filter(|(_, count)| *count > 0).max_by_key(|(_, count)| *count)?;
+        Some(member)
+    }
+
+    /// The candidate that holds the fewest addresses. Of equals, the one with the lowest number is chosen.
+    fn least_loaded(&self) -> Option<Member> {
+        let (member, _) =
+            self.0.iter().min_by_key(|(member, report)| (report.lists().holds.len(), *member))?;
+        Some(*member)
+    }
 }
 
-/// What any of these nodes offers.
+/// The addresses for which any node with a lease has the full rank.
 fn all_offers(reports: &[(Member, Report)]) -> Addresses {
-    let mut all = Addresses::new();
-    reports
-        .iter()
-        .filter(|(_, report)| report.leased)
-        .for_each(|(_, report)| all.merge(&report.lists().offers));
-    all
+    let mut offered = Addresses::new();
+    for (_, report) in reports {
+        if report.leased {
+            offered.merge(&report.lists().offers);
+        }
+    }
+    offered
 }
 
-/// Where no node has the full rank for an address, gives it to those with the highest that there is.
-/// Also returns how many addresses are offered then.
-fn with_best_ranks(reports: &[(Member, Report)]) -> (Vec<(Member, Report)>, usize) {
-    let mut reports = reports.to_vec();
-    let mut offered = all_offers(&reports);
+/// Where no node has the full rank for an address, gives it to the nodes with the highest rank that there is. The later steps
+/// then need to look only at `offers`. Returns how many addresses are offered afterwards.
+fn promote_best_ranks(reports: &mut [(Member, Report)]) -> usize {
+    let mut offered = all_offers(reports);
     for rank in [Rank::LastResort, Rank::Impaired, Rank::CutOff, Rank::Useless] {
-        let leased = reports.iter().filter(|(_, report)| report.leased);
-        let candidates = leased.flat_map(|(_, report)| report.lists().with_rank(rank));
-        let more: Addresses = candidates.filter(|address| !offered.contains(*address)).copied().collect();
-        if more.is_empty() {
+        // These are the addresses for which this rank is the highest.
+        let promoted: Addresses = reports
+            .iter()
+            .filter(|(_, report)| report.leased)
+            .flat_map(|(_, report)| report.lists().with_rank(rank))
+            .filter(|address| !offered.contains(*address))
+            .copied()
+            .collect();
+        if promoted.is_empty() {
             continue;
         }
-        for (_, report) in reports.iter_mut().filter(|(_, report)| report.leased) {
-            if let Some(lists) = &mut report.lists {
-                let own = lists.with_rank(rank).iter().filter(|one| more.contains(*one)).copied().collect();
+
+        for (_, report) in &mut *reports {
+            if report.leased
+                && let Some(lists) = &mut report.lists
+            {
+                let own = lists.with_rank(rank).iter().copied().filter(|address| promoted.contains(address));
+                let own: Addresses = own.collect();
                 Arc::make_mut(lists).set_rank(Rank::Full, &own);
             }
         }
-        offered.merge(&more);
+        offered.merge(&promoted);
     }
-    (reports, offered.len())
+    offered.len()
 }

@@ -1,29 +1,34 @@
-//! The addresses in their order, which nodes could serve each and which node does.
+//! The table on which the spreading algorithms work: which node holds each address, and which nodes could.
+//!
+//! A node is identified by its number, and an address by its *index* in CTDB's order, in which the highest address comes first.
+//! A *taker* of an address is a node that may be given it: the node offers it, and takeover is enabled.
 
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::net::IpAddr;
 
-/// Addresses and nodes are indices here: an address's into the list, a node's its number.
+/// The holder of each address, and the nodes that offer it.
 #[derive(Debug)]
 pub struct Board {
-    /// By key, descending.
+    /// The [`key`] of each address, in descending order.
     keys: Vec<u128>,
+    /// The addresses, by index.
     addresses: Vec<IpAddr>,
+    /// The holder of each address, by index.
     holders: Vec<Option<usize>>,
-    /// Addresses held, by node.
-    coverage: Vec<usize>,
-    /// Whether a node could serve an address: a row of nodes for each address.
-    can: Vec<bool>,
-    /// Whether addresses are given at all.
-    giving: bool,
-    /// The place of the address that was last claimed or offered.
-    last: usize,
+    /// How many addresses each node holds.
+    loads: Vec<usize>,
+    /// Whether a node offers an address. This is a table with a row for each address and a column for each node.
+    offers: Vec<bool>,
+    /// Whether any node may be given an address that it does not hold.
+    takeover: bool,
+    /// The index of the address that was last claimed or offered.
+    last_found: usize,
 }
 
-/// An address as CTDB compares it: IPv4 in the low 32 bits.
-pub(crate) fn key(address: IpAddr) -> u128 {
+/// An address as the number by which CTDB compares it. An IPv4 address is in the low 32 bits.
+fn key(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_bits().into(),
         IpAddr::V6(address) => address.to_bits(),
@@ -31,113 +36,128 @@ pub(crate) fn key(address: IpAddr) -> u128 {
 }
 
 impl Board {
-    /// A board for `nodes` nodes on which no address is held or offered yet. Duplicates count once.
-    pub fn new(nodes: usize, addresses: impl Iterator<Item = IpAddr>, giving: bool) -> Self {
-        let mut list: Vec<(u128, IpAddr)> = addresses.map(|address| (key(address), address)).collect();
-        list.sort_by_key(|&(key, _)| Reverse(key));
-        list.dedup_by_key(|&mut (key, _)| key);
-        let (keys, addresses): (Vec<u128>, Vec<IpAddr>) = list.into_iter().unzip();
+    /// A board for `nodes` nodes on which no address is held or offered yet. Duplicates count once. Without `takeover`, no
+    /// address has a taker.
+    pub fn new(nodes: usize, addresses: impl Iterator<Item = IpAddr>, takeover: bool) -> Self {
+        let mut keyed: Vec<(u128, IpAddr)> = addresses.map(|address| (key(address), address)).collect();
+        keyed.sort_by_key(|&(key, _)| Reverse(key));
+        keyed.dedup_by_key(|&mut (key, _)| key);
+        let (keys, addresses): (Vec<u128>, Vec<IpAddr>) = keyed.into_iter().unzip();
+
         Self {
             holders: vec![None; keys.len()],
-            coverage: vec![0; nodes],
-            can: vec![false; keys.len() * nodes],
-            giving,
-            last: 0,
+            loads: vec![0; nodes],
+            offers: vec![false; keys.len() * nodes],
+            takeover,
+            last_found: 0,
             keys,
             addresses,
         }
     }
 
-    /// Records that a node holds an address. The last claim wins.
+    /// Records that a node holds an address. If several nodes claim an address, the last one holds it.
     pub fn claim(&mut self, node: usize, address: IpAddr) {
-        if let Some(at) = self.find_next(address) {
-            self.give(at, Some(node));
+        if let Some(index) = self.find_next(address) {
+            self.set_holder(index, Some(node));
         }
     }
 
     /// Records that a node could serve an address.
     pub fn offer(&mut self, node: usize, address: IpAddr) {
-        if let Some(at) = self.find_next(address) {
-            let nodes = self.nodes();
-            self.can[at * nodes + node] = true;
+        if let Some(index) = self.find_next(address) {
+            let nodes = self.node_count();
+            self.offers[index * nodes + node] = true;
         }
     }
 
-    /// An address's place in the list.
+    /// The index of an address.
     pub(crate) fn find(&self, address: IpAddr) -> Option<usize> {
         self.keys.binary_search_by_key(&Reverse(key(address)), |&key| Reverse(key)).ok()
     }
 
-    /// As [`find`](Self::find), but without a search if addresses are named in ascending order.
+    /// Like [`find`](Self::find), but needs no search if the caller names the addresses in ascending order.
     fn find_next(&mut self, address: IpAddr) -> Option<usize> {
-        let next = self.last.checked_sub(1).filter(|next| self.keys[*next] == key(address));
-        self.last = next.or_else(|| self.find(address))?;
-        Some(self.last)
+        let index = match self.last_found.checked_sub(1) {
+            Some(next_higher) if self.keys[next_higher] == key(address) => next_higher,
+            _ => self.find(address)?,
+        };
+        self.last_found = index;
+        Some(index)
     }
 
-    /// The addresses' keys, descending.
+    /// The addresses as numbers, by index.
     pub(crate) fn keys(&self) -> &[u128] {
         &self.keys
     }
 
+    /// How many addresses there are.
+    pub(crate) fn address_count(&self) -> usize {
+        self.keys.len()
+    }
+
     /// How many nodes there are.
-    pub(crate) fn nodes(&self) -> usize {
-        self.coverage.len()
+    pub(crate) fn node_count(&self) -> usize {
+        self.loads.len()
     }
 
     /// The node that holds an address.
-    pub(crate) fn holder(&self, at: usize) -> Option<usize> {
-        self.holders[at]
+    pub(crate) fn holder(&self, index: usize) -> Option<usize> {
+        self.holders[index]
     }
 
-    /// How many addresses a node holds.
-    pub(crate) fn coverage(&self, node: usize) -> usize {
-        self.coverage[node]
+    /// How many addresses a node holds. CTDB calls this its coverage.
+    pub(crate) fn load(&self, node: usize) -> usize {
+        self.loads[node]
     }
 
-    /// Whether each node could be given an address.
-    pub(crate) fn takers(&self, at: usize) -> impl Iterator<Item = usize> {
-        let row = &self.can[at * self.nodes()..][..self.nodes()];
-        row.iter().enumerate().filter(|&(_, &can)| can && self.giving).map(|(node, _)| node)
+    /// The nodes that may be given an address, in ascending order.
+    pub(crate) fn takers(&self, index: usize) -> impl Iterator<Item = usize> {
+        let nodes = self.node_count();
+        let row = &self.offers[index * nodes..(index + 1) * nodes];
+        row.iter().enumerate().filter(|&(_, &offers)| offers && self.takeover).map(|(node, _)| node)
     }
 
-    /// Whether a node could be given an address.
-    pub(crate) fn takes(&self, node: usize, at: usize) -> bool {
-        self.giving && self.can[at * self.nodes() + node]
+    /// Whether a node may be given an address.
+    pub(crate) fn is_taker(&self, node: usize, index: usize) -> bool {
+        self.takeover && self.is_offered_by(node, index)
+    }
+
+    fn is_offered_by(&self, node: usize, index: usize) -> bool {
+        self.offers[index * self.node_count() + node]
     }
 
     /// Changes which node holds an address.
-    pub(crate) fn give(&mut self, at: usize, node: Option<usize>) {
-        if let Some(before) = self.holders[at] {
-            self.coverage[before] -= 1;
+    pub(crate) fn set_holder(&mut self, index: usize, holder: Option<usize>) {
+        if let Some(former) = self.holders[index] {
+            self.loads[former] -= 1;
         }
-        if let Some(after) = node {
-            self.coverage[after] += 1;
+        if let Some(new) = holder {
+            self.loads[new] += 1;
         }
-        self.holders[at] = node;
+        self.holders[index] = holder;
     }
 
-    /// Takes addresses from holders that cannot serve them.
+    /// Takes each address from its holder if that does not offer it.
     pub(crate) fn unassign_unsuitable(&mut self) {
-        for at in 0..self.keys.len() {
-            if self.holders[at].is_some_and(|holder| !self.can[at * self.nodes() + holder]) {
-                self.give(at, None);
+        for index in 0..self.address_count() {
+            if self.holders[index].is_some_and(|holder| !self.is_offered_by(holder, index)) {
+                self.set_holder(index, None);
             }
         }
     }
 
-    /// Gives an address to the node that holds the fewest of those that can take it.
-    pub(crate) fn give_to_best(&mut self, at: usize) {
-        if let Some(best) = self.takers(at).min_by_key(|&node| self.coverage[node]) {
-            self.give(at, Some(best));
+    /// Gives an address to the taker that holds the fewest addresses. Of equals, the one with the lowest number gets it.
+    pub(crate) fn give_to_least_loaded(&mut self, index: usize) {
+        if let Some(taker) = self.takers(index).min_by_key(|&node| self.loads[node]) {
+            self.set_holder(index, Some(taker));
         }
     }
 
-    /// Gives each address that no node holds to its best node.
-    pub(crate) fn give_unassigned_to_best(&mut self) {
-        for at in 0..self.keys.len() {
-            if self.holders[at].is_none() {
-                self.give_to_best(at);
+    /// Gives each address that no node holds to its least loaded taker.
+    pub(crate) fn assign_unassigned(&mut self) {
+        for index in 0..self.address_count() {
+            if self.holders[index].is_none() {
+                self.give_to_least_loaded(index);
             }
         }
     }

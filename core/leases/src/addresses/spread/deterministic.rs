@@ -1,23 +1,29 @@
-//! Deterministic: each address has a home, by choice or by its place in the list, wherever it was before.
+//! CTDB's deterministic algorithm: each address goes to its *home* node, wherever it was before.
+//!
+//! The homes are dealt out to the nodes in turn, in the board's order of addresses, unless one is configured.
 
 use core::net::IpAddr;
 
 use super::board::Board;
 
-/// Every address goes home; where its home cannot serve it, to the node that holds the fewest.
+/// Gives every address to its home node or, if that does not offer it, to the least loaded node that may take it. `homes` has
+/// the configured node number for some addresses.
 pub fn run(board: &mut Board, homes: &[(IpAddr, u32)]) {
-    let nodes = board.nodes();
-    for at in 0..board.keys().len() {
-        // Deleted and dead nodes are homes too: numbers must not shift.
-        board.give(at, Some(at % nodes));
+    // Deleted and dead nodes get their turn too. Otherwise the loss of one node would change the homes of most addresses.
+    let nodes = board.node_count();
+    for index in 0..board.address_count() {
+        board.set_holder(index, Some(index % nodes));
     }
+
     for &(address, home) in homes {
-        if let Some(at) = board.find(address)
-            && (home as usize) < nodes
+        let home = home as usize;
+        if let Some(index) = board.find(address)
+            && home < nodes
         {
-            board.give(at, Some(home as usize));
+            board.set_holder(index, Some(home));
         }
     }
+
     board.unassign_unsuitable();
-    board.give_unassigned_to_best();
+    board.assign_unassigned();
 }

@@ -1,23 +1,35 @@
-//! Even numbers: each node gets as many addresses as any other that can serve them.
+//! Spreads addresses so that each node holds as many as any other that could serve them, give or take one.
 //!
-//! None of CTDB's algorithms: those take time by the square of the number of addresses.
+//! This is none of CTDB's algorithms, whose time grows with the square of the number of addresses.
 
 use super::board::Board;
 
-/// Fills the gaps, then moves addresses from nodes that hold at least two more than another.
+/// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then evens out the nodes' loads.
 pub fn run(board: &mut Board, no_failback: bool) {
     board.unassign_unsuitable();
-    board.give_unassigned_to_best();
-    let mut moves = !no_failback;
-    // Each move makes it more even, so this ends; mostly the second pass finds nothing.
-    while core::mem::take(&mut moves) {
-        for at in 0..board.keys().len() {
-            let Some(holder) = board.holder(at) else { continue };
-            let least = board.takers(at).map(|node| board.coverage(node)).min();
-            if least.is_some_and(|least| board.coverage(holder) > least + 1) {
-                board.give_to_best(at);
-                moves = true;
+    board.assign_unassigned();
+    if no_failback {
+        return;
+    }
+
+    // Each move makes the loads more even, so this loop ends. Mostly the second pass finds nothing to move.
+    loop {
+        let mut has_moved = false;
+        for index in 0..board.address_count() {
+            if should_move(board, index) {
+                board.give_to_least_loaded(index);
+                has_moved = true;
             }
         }
+        if !has_moved {
+            break;
+        }
     }
+}
+
+/// Whether the holder of an address has at least two addresses more than a node that may take it.
+fn should_move(board: &Board, index: usize) -> bool {
+    let Some(holder) = board.holder(index) else { return false };
+    let lowest_load = board.takers(index).map(|node| board.load(node)).min();
+    lowest_load.is_some_and(|lowest_load| board.load(holder) > lowest_load + 1)
 }

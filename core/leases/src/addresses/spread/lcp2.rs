@@ -1,20 +1,16 @@
-//! LCP2: an address goes where the addresses nearest to it are not, nearness being the length of
-//! the common prefix, squared.
+//! CTDB's LCP2 ("longest common prefix, squared"), which puts similar addresses on different nodes.
 //!
-//! By its description each choice looks at every address with every node and sums over all that
-//! the node holds. Here that sum, the *cost* of an address on a node, stands in a table of
-//! addresses and nodes. An address that moves changes only the two columns of the nodes it
-//! leaves and joins, by one row of distances, which is computed for the occasion: as many
-//! distances as there are addresses for a move, none for a choice. While addresses are being
-//! placed, each that waits remembers its cheapest node; costs only rise then, so what it
-//! remembers is never too much, and it asks the nodes again only when it would be next and that
-//! node has become dearer. While they are being evened out, a node that had nothing to move is
-//! asked again only about nodes that have changed since.
+//! - The *similarity* of two addresses is the square of the length of their common prefix. CTDB calls it their distance.
+//! - The *cost* of an address on a node is the sum of its similarities to the other addresses that the node holds.
+//! - The *imbalance* of a node is the sum of the similarities of all pairs of its addresses.
 //!
-//! All of it is exact, for the costs are sums in wrapping 32-bit numbers and those forget
-//! nothing when terms are added and taken away. Imbalances do wrap. A cost wraps only beyond
-//! `UNWRAPPED_MAX` addresses, and then nothing is remembered. Up to there the evening out ends
-//! for certain, as each move makes the sum of all costs smaller.
+//! The algorithm has two phases. [`run`] first assigns the addresses that have no holder, always making the cheapest assignment
+//! next. It then moves addresses away from the nodes with the highest imbalance.
+//!
+//! CTDB computes all sums again for each choice. This file makes the same choices faster: it keeps the costs in a table, and each
+//! phase remembers what it need not examine again. Like CTDB's, all sums are 32-bit numbers that wrap, so adding and subtracting
+//! terms keeps them exact. Imbalances do wrap in practice. Costs wrap only beyond `UNWRAPPED_MAX` addresses; up to there the second
+//! phase is certain to end, because each move lowers the sum of all costs.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -22,205 +18,295 @@ use core::cmp::Reverse;
 
 use super::board::Board;
 
-/// As many addresses on a node cannot make a cost wrap.
+/// With up to this many addresses no cost can wrap, because two different addresses share at most 127 bits.
 const UNWRAPPED_MAX: usize = (u32::MAX / (127 * 127)) as usize;
 
-/// Fills the gaps, then moves addresses to nodes that held nothing or are forced to take part.
+/// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then moves addresses to the nodes that held
+/// none, and to the `forced` ones.
 pub fn run(board: &mut Board, forced: &[usize], no_failback: bool) {
     board.unassign_unsuitable();
-    let candidates: Vec<usize> =
-        (0..board.nodes()).filter(|&node| board.coverage(node) == 0 || forced.contains(&node)).collect();
-    let mut costs = Costs::of(board);
-    let costs_may_wrap = board.keys().len() > UNWRAPPED_MAX;
-    place(board, &mut costs, costs_may_wrap);
+    let receivers: Vec<usize> =
+        (0..board.node_count()).filter(|node| board.load(*node) == 0 || forced.contains(node)).collect();
+
+    let mut costs = Costs::new(board);
+    let costs_may_wrap = board.address_count() > UNWRAPPED_MAX;
+    assign_unassigned(board, &mut costs, costs_may_wrap);
     if !no_failback {
-        even_out(board, &mut costs, &candidates);
+        rebalance(board, &mut costs, &receivers);
     }
 }
 
-/// An address that no node serves, and where it costs least.
-struct Waiting {
-    at: usize,
+/// An address that no node holds, and the node on which it costs least.
+struct Unassigned {
+    /// The address's index on the board.
+    index: usize,
     node: usize,
     cost: u32,
-    /// The node has become dearer since: what it costs where it costs least is no less.
-    stale: bool,
+    /// `node` has got another address since, so it may no longer be the cheapest. Costs only rise in the first phase, so `cost`
+    /// is still a lower bound.
+    is_stale: bool,
 }
 
-impl Waiting {
-    /// Asks every node that can take the address.
-    fn of(board: &Board, costs: &Costs, at: usize) -> Option<Self> {
+impl Unassigned {
+    /// Finds the cheapest node for an address, or returns `None` if no node may take it.
+    fn new(board: &Board, costs: &Costs, index: usize) -> Option<Self> {
         let (node, cost) =
-            board.takers(at).map(|node| (node, costs.of_on(at, node))).min_by_key(|&(_, cost)| cost)?;
-        Some(Self { at, node, cost, stale: false })
+            board.takers(index).map(|node| (node, costs.cost(index, node))).min_by_key(|&(_, cost)| cost)?;
+        Some(Self { index, node, cost, is_stale: false })
     }
 }
 
-/// Gives away what no node holds, cheapest first.
-fn place(board: &mut Board, costs: &mut Costs, costs_may_wrap: bool) {
-    let unassigned = (0..board.keys().len()).filter(|&at| board.holder(at).is_none());
-    // What no node takes now, none will take later.
-    let mut waiting: Vec<Waiting> = unassigned.filter_map(|at| Waiting::of(board, costs, at)).collect();
+/// The first phase: assigns the addresses that no node holds, the cheapest first.
+fn assign_unassigned(board: &mut Board, costs: &mut Costs, costs_may_wrap: bool) {
+    // An address that no node may take is left out, because that cannot change.
+    let mut waiting: Vec<Unassigned> = (0..board.address_count())
+        .filter(|&index| board.holder(index).is_none())
+        .filter_map(|index| Unassigned::new(board, costs, index))
+        .collect();
+
     while !waiting.is_empty() {
-        let (mut next, mut least) = (0, None);
-        for (index, this) in waiting.iter_mut().enumerate() {
-            if least.is_none_or(|least| this.cost < least) {
-                if this.stale {
-                    *this = Waiting::of(board, costs, this.at).expect("its takers are still there");
-                }
-                if least.is_none_or(|least| this.cost < least) {
-                    (next, least) = (index, Some(this.cost));
-                }
-            }
-        }
-        let Waiting { at, node, .. } = waiting.remove(next);
-        board.give(at, Some(node));
-        costs.join(board.keys(), at, node);
+        let position = find_cheapest(board, costs, &mut waiting);
+        let Unassigned { index, node, .. } = waiting.remove(position);
+        board.set_holder(index, Some(node));
+        costs.assign(board.keys(), index, node);
+
         for other in &mut waiting {
             if costs_may_wrap {
-                (other.cost, other.stale) = (0, true);
+                // A cost that wraps becomes smaller, so only zero is a safe lower bound.
+                other.cost = 0;
+                other.is_stale = true;
             } else if other.node == node {
-                other.stale = true;
+                other.is_stale = true;
             }
         }
     }
 }
 
-/// A move that makes the cluster more even.
-struct Move {
-    at: usize,
-    to: usize,
-    /// The two imbalances there will be.
-    sum: u32,
-}
+/// The position in `waiting` of the cheapest address. Of equals, the first is chosen.
+fn find_cheapest(board: &Board, costs: &Costs, waiting: &mut [Unassigned]) -> usize {
+    let mut cheapest = 0;
+    let mut lowest_cost = None;
+    for (position, address) in waiting.iter_mut().enumerate() {
+        // A stale cost is a lower bound, so it needs to be computed again only if it could win.
+        if lowest_cost.is_some_and(|lowest| address.cost >= lowest) {
+            continue;
+        }
+        if address.is_stale {
+            *address = Unassigned::new(board, costs, address.index).expect("its takers are still there");
+        }
 
-/// Moves addresses to candidates while that makes a difference.
-fn even_out(board: &mut Board, costs: &mut Costs, candidates: &[usize]) {
-    if candidates.is_empty() {
-        return;
-    }
-    let mut held = vec![Vec::new(); board.nodes()];
-    for at in 0..board.keys().len() {
-        if let Some(holder) = board.holder(at) {
-            held[holder].push(at);
+        if lowest_cost.is_none_or(|lowest| address.cost < lowest) {
+            cheapest = position;
+            lowest_cost = Some(address.cost);
         }
     }
-    // In numbers of moves: when a node was last changed, and when it last had nothing to move.
-    let mut changed = vec![1; board.nodes()];
-    let mut settled = vec![0; board.nodes()];
-    let mut moves: u64 = 1;
-    let mut sources: Vec<usize> = (0..board.nodes()).collect();
-    let mut targets = Vec::new();
-    loop {
-        sources.sort_unstable_by_key(|&node| (Reverse(costs.imbalance[node]), node));
-        let found = sources.iter().take_while(|&&node| costs.imbalance[node] != 0).find_map(|&from| {
-            targets.clear();
-            let anew = changed[from] > settled[from];
-            targets.extend(candidates.iter().filter(|&&to| anew || changed[to] > settled[from]));
-            let best = best_move(board, costs, from, &held[from], &targets);
-            settled[from] = moves;
-            best.map(|best| (from, best))
-        });
-        let Some((from, Move { at, to, .. })) = found else { break };
-        board.give(at, Some(to));
-        costs.shift(board.keys(), at, from, to);
-        held[from].retain(|&other| other != at);
-        let place = held[to].partition_point(|&other| other < at);
-        held[to].insert(place, at);
-        moves += 1;
-        (changed[from], changed[to]) = (moves, moves);
+    cheapest
+}
+
+/// A move that lowers the imbalance of a node.
+struct Move {
+    /// The address's index on the board.
+    index: usize,
+    from: usize,
+    to: usize,
+    /// The sum of the two nodes' imbalances after the move.
+    imbalance_sum: u32,
+}
+
+/// The second phase: moves addresses to the `receivers`, for as long as that is an improvement.
+fn rebalance(board: &mut Board, costs: &mut Costs, receivers: &[usize]) {
+    if receivers.is_empty() {
+        return;
+    }
+
+    let mut search = MoveSearch::new(board);
+    while let Some(next) = search.next_move(board, costs, receivers) {
+        board.set_holder(next.index, Some(next.to));
+        costs.reassign(board.keys(), next.index, next.from, next.to);
+        search.record(&next);
     }
 }
 
-/// What a node would best give to one of the targets, if to anyone.
+/// Finds the moves of the second phase. If one node had nothing to give to another, the search skips that pair until either changes.
+struct MoveSearch {
+    /// For each node, the indices of its addresses in ascending order.
+    held: Vec<Vec<usize>>,
+    /// The current round. It starts at 1, and increases with each move.
+    round: u64,
+    /// For each node, the round that began with the last change of its addresses.
+    changed_in: Vec<u64>,
+    /// For each node, the round in which it was last searched for a move, or 0.
+    searched_in: Vec<u64>,
+    /// All nodes, in the order of the last search.
+    sources: Vec<usize>,
+    /// A buffer for the receivers that are worth examining for one source.
+    targets: Vec<usize>,
+}
+
+impl MoveSearch {
+    fn new(board: &Board) -> Self {
+        let nodes = board.node_count();
+        let mut held = vec![Vec::new(); nodes];
+        for index in 0..board.address_count() {
+            if let Some(holder) = board.holder(index) {
+                held[holder].push(index);
+            }
+        }
+
+        Self {
+            held,
+            round: 1,
+            changed_in: vec![1; nodes],
+            searched_in: vec![0; nodes],
+            sources: (0..nodes).collect(),
+            targets: Vec::new(),
+        }
+    }
+
+    /// The best move of the most imbalanced node that has any.
+    fn next_move(&mut self, board: &Board, costs: &Costs, receivers: &[usize]) -> Option<Move> {
+        self.sources.sort_unstable_by_key(|&node| (Reverse(costs.imbalances[node]), node));
+        for &from in &self.sources {
+            // The nodes are sorted, so the remaining ones have nothing to gain either.
+            if costs.imbalances[from] == 0 {
+                break;
+            }
+
+            let last_search = self.searched_in[from];
+            let source_has_changed = self.changed_in[from] > last_search;
+            self.targets.clear();
+            for &to in receivers {
+                if source_has_changed || self.changed_in[to] > last_search {
+                    self.targets.push(to);
+                }
+            }
+            self.searched_in[from] = self.round;
+
+            if let Some(best) = best_move(board, costs, from, &self.held[from], &self.targets) {
+                return Some(best);
+            }
+        }
+        None
+    }
+
+    /// Takes note of a move that has been made.
+    fn record(&mut self, &Move { index, from, to, .. }: &Move) {
+        self.held[from].retain(|&other| other != index);
+        let position = self.held[to].partition_point(|&other| other < index);
+        self.held[to].insert(position, index);
+
+        self.round += 1;
+        self.changed_in[from] = self.round;
+        self.changed_in[to] = self.round;
+    }
+}
+
+/// The best move of one of the addresses `held` by `from` to one of the `targets`, if any is an improvement. Of equals, the first
+/// is chosen.
 fn best_move(board: &Board, costs: &Costs, from: usize, held: &[usize], targets: &[usize]) -> Option<Move> {
-    let before = costs.imbalance[from];
+    let source_before = costs.imbalances[from];
     let mut best: Option<Move> = None;
-    for &at in held {
-        let here = costs.of_on(at, from);
-        let left = before.wrapping_sub(here);
+    for &index in held {
+        let source_cost = costs.cost(index, from);
+        let source_after = source_before.wrapping_sub(source_cost);
+
         for &to in targets {
-            let there = costs.of_on(at, to);
-            let joined = costs.imbalance[to].wrapping_add(there);
-            let sum = left.wrapping_add(joined);
-            let allowed = joined < before && there < here && board.takes(to, at);
-            if allowed && best.as_ref().is_none_or(|best| sum < best.sum) {
-                best = Some(Move { at, to, sum });
+            let target_cost = costs.cost(index, to);
+            let target_after = costs.imbalances[to].wrapping_add(target_cost);
+            let imbalance_sum = source_after.wrapping_add(target_after);
+
+            // The address must become cheaper, and the target must not become as imbalanced as the source was.
+            let is_improvement = target_after < source_before && target_cost < source_cost;
+            if is_improvement
+                && board.is_taker(to, index)
+                && best.as_ref().is_none_or(|best| imbalance_sum < best.imbalance_sum)
+            {
+                best = Some(Move { index, from, to, imbalance_sum });
             }
         }
     }
     best
 }
 
-/// What each address costs on each node, as things stand.
+/// The current cost of each address on each node, and the imbalance of each node.
+///
+/// When an address joins or leaves a node, only that node's column changes, by the similarities of all addresses to that one.
 struct Costs {
-    nodes: usize,
-    /// A row of nodes for each address: its distances to what the node holds, itself excepted.
+    node_count: usize,
+    /// The costs, with a row for each address and a column for each node.
     table: Vec<u32>,
-    /// By node: the distances between all it holds.
-    imbalance: Vec<u32>,
-    /// The squared distances to the address on the move.
-    row: Vec<u32>,
+    /// The imbalance of each node.
+    imbalances: Vec<u32>,
+    /// A buffer for the similarity of each address to the one that is being moved.
+    similarities: Vec<u32>,
 }
 
 impl Costs {
-    fn of(board: &Board) -> Self {
-        let (count, nodes) = (board.keys().len(), board.nodes());
-        let mut costs =
-            Self { nodes, table: vec![0; count * nodes], imbalance: vec![0; nodes], row: vec![0; count] };
-        for at in 0..count {
-            if let Some(holder) = board.holder(at) {
-                costs.join(board.keys(), at, holder);
+    fn new(board: &Board) -> Self {
+        let address_count = board.address_count();
+        let node_count = board.node_count();
+        let mut costs = Self {
+            node_count,
+            table: vec![0; address_count * node_count],
+            imbalances: vec![0; node_count],
+            similarities: vec![0; address_count],
+        };
+
+        for index in 0..address_count {
+            if let Some(holder) = board.holder(index) {
+                costs.assign(board.keys(), index, holder);
             }
         }
         costs
     }
 
-    fn of_on(&self, at: usize, node: usize) -> u32 {
-        self.table[at * self.nodes + node]
+    /// The cost of the address with this index on a node.
+    fn cost(&self, index: usize, node: usize) -> u32 {
+        self.table[index * self.node_count + node]
     }
 
-    /// An address that no node holds joins a node.
-    fn join(&mut self, keys: &[u128], at: usize, node: usize) {
-        self.measure(keys, at);
-        self.add(at, node);
+    /// Accounts for a node getting an address that had no holder.
+    fn assign(&mut self, keys: &[u128], index: usize, node: usize) {
+        self.compute_similarities(keys, index);
+        self.update_node(index, node, u32::wrapping_add);
     }
 
-    /// An address changes hands.
-    fn shift(&mut self, keys: &[u128], at: usize, from: usize, to: usize) {
-        self.measure(keys, at);
-        self.imbalance[from] = self.imbalance[from].wrapping_sub(self.of_on(at, from));
-        self.column(from, u32::wrapping_sub);
-        self.add(at, to);
+    /// Accounts for an address moving between two nodes.
+    fn reassign(&mut self, keys: &[u128], index: usize, from: usize, to: usize) {
+        self.compute_similarities(keys, index);
+        self.update_node(index, from, u32::wrapping_sub);
+        self.update_node(index, to, u32::wrapping_add);
     }
 
-    fn add(&mut self, at: usize, node: usize) {
-        self.imbalance[node] = self.imbalance[node].wrapping_add(self.of_on(at, node));
-        self.column(node, u32::wrapping_add);
-    }
-
-    fn measure(&mut self, keys: &[u128], at: usize) {
-        for (distance, &other) in self.row.iter_mut().zip(keys) {
-            *distance = squared_distance(keys[at], other);
+    fn compute_similarities(&mut self, keys: &[u128], index: usize) {
+        for (slot, &other) in self.similarities.iter_mut().zip(keys) {
+            *slot = similarity(keys[index], other);
         }
-        self.row[at] = 0;
+        // An address adds nothing to its own cost.
+        self.similarities[index] = 0;
     }
 
-    fn column(&mut self, node: usize, by: impl Fn(u32, u32) -> u32) {
-        let column = self.table[node..].iter_mut().step_by(self.nodes);
-        for (cost, &distance) in column.zip(&self.row) {
-            *cost = by(*cost, distance);
+    /// Adds an address's terms to the sums of a node, or subtracts them. `similarities` must have been computed for that address.
+    fn update_node(&mut self, index: usize, node: usize, add_or_subtract: impl Fn(u32, u32) -> u32) {
+        self.imbalances[node] = add_or_subtract(self.imbalances[node], self.cost(index, node));
+
+        let column = self.table[node..].iter_mut().step_by(self.node_count);
+        for (cost, &similarity) in column.zip(&self.similarities) {
+            *cost = add_or_subtract(*cost, similarity);
         }
     }
 }
 
-/// The leading zero bits of each 32-bit word of the difference: words after the first difference
-/// count again.
-fn squared_distance(one: u128, other: u128) -> u32 {
-    let difference = one ^ other;
-    let zeros = |shift: u32| ((difference >> shift) as u32).leading_zeros();
-    let distance = zeros(96) + zeros(64) + zeros(32) + zeros(0);
-    distance * distance
+/// The square of the length of the common prefix, as CTDB computes it: it adds up the common prefixes of all four 32-bit words,
+/// even of those after the first difference.
+fn similarity(first: u128, second: u128) -> u32 {
+    let difference = first ^ second;
+    let mut common_bits = 0;
+    for shift in [96, 64, 32, 0] {
+        let word = (difference >> shift) as u32;
+        common_bits += word.leading_zeros();
+    }
+    common_bits * common_bits
 }
 
 #[cfg(test)]
@@ -229,28 +315,35 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn what_is_remembered_changes_no_choice() {
+    /// Runs the first phase for 60 irregularly spaced addresses and five nodes. Each node has claimed five addresses, and
+    /// offers four of every five.
+    fn holders_after_first_phase(costs_may_wrap: bool) -> Vec<(IpAddr, Option<usize>)> {
         let addresses: Vec<IpAddr> =
-            (0..60).map(|at| Ipv4Addr::from_bits(8 * at * at + at % 7).into()).collect();
-        let [remembered, asked] = [false, true].map(|costs_may_wrap| {
-            let mut board = Board::new(5, addresses.iter().copied(), true);
-            for (node, (at, &address)) in
-                (0..5).flat_map(|node| core::iter::repeat(node).zip(addresses.iter().enumerate()))
-            {
-                if at / 5 == node {
+            (0..60).map(|number| Ipv4Addr::from_bits(8 * number * number + number % 7).into()).collect();
+        let takeover = true;
+        let mut board = Board::new(5, addresses.iter().copied(), takeover);
+        for node in 0..5 {
+            for (number, &address) in addresses.iter().enumerate() {
+                if number / 5 == node {
                     board.claim(node, address);
                 }
-                if !(at * 31 + node).is_multiple_of(5) {
+                if !(number * 31 + node).is_multiple_of(5) {
                     board.offer(node, address);
                 }
             }
-            board.unassign_unsuitable();
-            let mut costs = Costs::of(&board);
-            place(&mut board, &mut costs, costs_may_wrap);
-            board.into_holders().collect::<Vec<_>>()
-        });
-        assert_eq!(remembered, asked);
+        }
+
+        board.unassign_unsuitable();
+        let mut costs = Costs::new(&board);
+        assign_unassigned(&mut board, &mut costs, costs_may_wrap);
+        board.into_holders().collect()
+    }
+
+    #[test]
+    fn what_is_remembered_changes_no_choice() {
+        // If costs may wrap, the first phase remembers nothing and computes every choice again.
+        let [remembered, recomputed] = [false, true].map(holders_after_first_phase);
+        assert_eq!(remembered, recomputed);
         assert!(remembered.iter().all(|(_, holder)| holder.is_some()));
     }
 }

@@ -1,6 +1,7 @@
-//! Algorithms that spread addresses over nodes. Each rearranges a [`Board`].
+//! Algorithms that spread addresses over nodes. Each rearranges a [`Board`], which says who holds each address and who could.
 //!
-//! Three give the same result as CTDB's, address for address; `even_numbers` is ours, for leases and thousands of addresses.
+//! [`deterministic`], [`nondeterministic`] and [`lcp2`] must give the same result as CTDB's, address for address, so even the way in
+//! which they break ties is fixed. [`even_numbers`] is ours, for leases and thousands of addresses.
 
 mod board;
 pub mod deterministic;
@@ -10,21 +11,21 @@ pub mod nondeterministic;
 
 pub use self::board::Board;
 
-/// How addresses are spread: the tunable `IPAllocAlgorithm`.
+/// How addresses are spread: CTDB's tunable `IPAllocAlgorithm`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Algorithm {
-    /// Each address has a home node, wherever it is now.
+    /// Each address goes to a fixed home node, wherever it is now.
     Deterministic,
-    /// Equal numbers of addresses.
+    /// All nodes get equal numbers of addresses.
     NonDeterministic,
-    /// Addresses of a network far from each other; what is served stays where it is.
+    /// The addresses of one network go to different nodes. Served addresses normally move only to nodes that had none.
     #[default]
     Lcp2,
 }
 
 impl Algorithm {
-    /// The algorithm a value of the tunable stands for; unknown values stand for LCP2.
+    /// The algorithm that a value of the tunable stands for. Unknown values stand for LCP2.
     #[must_use]
     pub const fn from_tunable(value: u32) -> Self {
         match value {

@@ -1,40 +1,49 @@
-//! Non-deterministic: what is served stays, as long as the numbers of addresses are even.
+//! CTDB's non-deterministic algorithm: a served address stays where it is, as long as the nodes hold about equally many.
+//!
+//! It uses no randomness. The name means that the result depends on where the addresses were before.
 
 use super::board::Board;
 
-/// Moves beyond one for each address.
-const MORE_MOVES: usize = 5;
+/// CTDB gives up after one move for each address, and this many more.
+const EXTRA_MOVES: usize = 5;
 
-/// Fills the gaps, then evens out.
+/// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then evens out the nodes' loads.
 pub fn run(board: &mut Board, no_failback: bool) {
     board.unassign_unsuitable();
-    board.give_unassigned_to_best();
+    board.assign_unassigned();
     if no_failback {
         return;
     }
-    let count = board.keys().len();
-    for _ in 0..count + MORE_MOVES {
-        let Some(fullest) = (0..count).find_map(|at| lopsided(board, at)) else { break };
-        if let Some(first) = (0..count).find(|&at| board.holder(at) == Some(fullest)) {
-            board.give_to_best(first); // which may be where it is: that counts as a move too
+
+    let count = board.address_count();
+    for _ in 0..count + EXTRA_MOVES {
+        let Some(overloaded) = (0..count).find_map(|index| overloaded_taker(board, index)) else { break };
+
+        // Like CTDB, this moves the node's first address, which need not be the one that showed the imbalance. That address may
+        // well stay where it is, which counts as a move too.
+        if let Some(first) = (0..count).find(|&index| board.holder(index) == Some(overloaded)) {
+            board.give_to_least_loaded(first);
         }
     }
 }
 
-/// The fullest of the nodes that could take an address, if the emptiest of them holds fewer by
-/// two or more.
-fn lopsided(board: &Board, at: usize) -> Option<usize> {
-    board.holder(at)?;
-    let mut takers = board.takers(at);
+/// Among the nodes that may take an address, the one that holds the most, if another holds at least two fewer. Of equals, the one
+/// with the lowest number is chosen. An address without a holder is ignored.
+fn overloaded_taker(board: &Board, index: usize) -> Option<usize> {
+    board.holder(index)?;
+
+    let mut takers = board.takers(index);
     let first = takers.next()?;
-    let (mut most, mut least) = (first, first);
+    let mut fullest = first;
+    let mut emptiest = first;
     for node in takers {
-        if board.coverage(node) > board.coverage(most) {
-            most = node;
+        if board.load(node) > board.load(fullest) {
+            fullest = node;
         }
-        if board.coverage(node) < board.coverage(least) {
-            least = node;
+        if board.load(node) < board.load(emptiest) {
+            emptiest = node;
         }
     }
-    (board.coverage(most) > board.coverage(least) + 1).then_some(most)
+
+    (board.load(fullest) > board.load(emptiest) + 1).then_some(fullest)
 }
