@@ -1,12 +1,20 @@
-//! A node that needs a majority acquires an address only after other voters have reserved it, judged by what all send.
+//! Checks that a node acquires an address only with a *permit*: a majority of the voters has reserved it for that node.
+//!
+//! The rule judges by the messages that the nodes send, and does not trust their own record of permits:
+//!
+//! 1. A node *requests* an address with the first heartbeat that has it in the list `holds`.
+//! 2. A voter *reserves* it by granting that heartbeat or a later one, unless the grant lists it as refused.
+//! 3. The node has *acquired* it once a heartbeat has it in `holds`, but not in `coming`.
+//!
+//! Enough voters must have done step 2 before step 3. Whether their grants arrived, and when they expire, is not checked.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use standin_base::bytes::Reader;
-use standin_leases::lists::{Lists, take_addresses};
-use standin_leases::message::Message;
+use standin_leases::lists::{Addresses, Lists, take_addresses};
+use standin_leases::message::{Message, Report};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::ids::HostId;
 
@@ -15,25 +23,40 @@ use crate::check::observe::observer::Observer;
 use crate::check::observe::wire::Sent;
 use crate::check::{Rule, Verdict};
 
-/// Where the refused addresses follow a grant, and what precedes them.
-const REFUSED: (usize, &[u8]) = (68, b"RFSD");
+/// The length of a grant's datagram up to the optional list of refused addresses.
+const GRANT_LENGTH: usize = 68;
+/// The bytes that precede that list.
+const REFUSED_MARKER: &[u8] = b"RFSD";
 
+/// The rule's state.
 #[derive(Default)]
 pub(super) struct Permits {
     nodes: BTreeMap<HostId, Node>,
-    /// A grant may have gone to either of two daemons with one address.
+    /// Two daemons have used one node's address. A grant may have gone to either, so the rule judges no more.
     has_seen_clone: bool,
-    looked: u64,
+    /// How many requests have been followed to their end.
+    finished_requests: u64,
 }
 
-/// What one incarnation has sent under one node list.
+/// What one incarnation of a node has sent under one node list.
 #[derive(Default)]
 struct Node {
-    identity: (u64, u64),
-    /// The digest of its last heartbeat's lists, and those if it had them.
-    lists: (u64, Option<Arc<Lists>>),
-    /// For each new address that it does not serve yet: the first heartbeat that has named it, and who has reserved it since.
-    coming: BTreeMap<IpAddr, (u64, HostSet)>,
+    incarnation: u64,
+    list_name: u64,
+    /// The digest of the address lists of its last heartbeat.
+    digest: u64,
+    /// The lists with that digest, unless the heartbeats have omitted them.
+    lists: Option<Arc<Lists>>,
+    /// The addresses that it has requested, and not acquired yet.
+    requests: BTreeMap<IpAddr, Request>,
+}
+
+/// A node's request for one address.
+struct Request {
+    /// The number of the first heartbeat that has named the address.
+    first_heartbeat: u64,
+    /// The other nodes that have reserved it since.
+    reserved_by: HostSet,
 }
 
 impl Rule for Permits {
@@ -42,55 +65,98 @@ impl Rule for Permits {
     const READS_WIRE: bool = true;
 
     fn sent(&mut self, seen: &Observer, sent: &Sent<'_>) -> Verdict {
-        if let Message::Answer { number, life, .. } = sent.envelope.message
-            && let Some(node) =
-                self.nodes.get_mut(&sent.to).filter(|it| it.identity.0 == life && !it.coming.is_empty())
-        {
-            let list = sent.bytes.get(REFUSED.0..).and_then(|rest| rest.strip_prefix(REFUSED.1));
-            let refused =
-                list.and_then(|list| take_addresses(&mut Reader::new(list)).ok()).unwrap_or_default();
-            for (_, (_, by)) in
-                node.coming.iter_mut().filter(|(one, it)| number >= it.0 && !refused.contains(*one))
-            {
-                *by = by.with(sent.host);
-            }
-        }
-        let Message::Heartbeat { number, ref report, .. } = sent.envelope.message else { return Ok(()) };
-        self.has_seen_clone |= sent.daemon.address() != seen.layout.address(sent.host);
-        let (node, identity) =
-            (self.nodes.entry(sent.host).or_default(), (report.life, sent.envelope.voters));
-        if node.identity != identity {
-            *node = Node { identity, ..Node::default() };
-        }
-        if node.lists.0 == report.digest && node.lists.1.is_some() || self.has_seen_clone {
-            return Ok(());
-        }
-        let (_, before) = std::mem::replace(&mut node.lists, (report.digest, report.lists.clone()));
-        let Some((before, lists)) = before.zip(report.lists.as_ref()) else {
-            node.coming.clear();
-            return Ok(());
-        };
-        let new =
-            lists.holds.iter().filter(|one| !before.holds.contains(*one) && !before.leaving.contains(*one));
-        node.coming.extend(new.map(|one| (*one, (number, HostSet::default()))));
-        let list =
-            sent.daemon.node_list().filter(|list| !list.is_pair() && list.name() == sent.envelope.voters);
-        let needed = list.map_or(0, |list| list.voters().count() / 2);
-        for (address, (_, by)) in node.coming.extract_if(.., |one, _| !lists.coming.contains(one)) {
-            self.looked += 1;
-            if lists.holds.contains(&address) && (by.len() as usize) < needed {
-                let what = format!(
-                    "{} serves {address}, which only {} other voters have reserved",
-                    sent.host,
-                    by.len()
-                );
-                return Err(Violation::safety("address-has-permit", what));
-            }
+        let message = &sent.envelope.message;
+        if let Message::Answer { number, life: incarnation, .. } = *message {
+            self.grant_sent(sent, incarnation, number);
+        } else if let Message::Heartbeat { number, ref report, .. } = *message {
+            self.has_seen_clone |= sent.daemon.address() != seen.layout.address(sent.host);
+            self.heartbeat_sent(sent, number, report)?;
         }
         Ok(())
     }
 
     fn looked(&self) -> u64 {
-        self.looked
+        self.finished_requests
+    }
+}
+
+impl Permits {
+    /// Records the reservations that a grant for the receiver's heartbeat `number` implies.
+    fn grant_sent(&mut self, sent: &Sent<'_>, incarnation: u64, number: u64) {
+        let Some(node) = self.nodes.get_mut(&sent.to) else { return };
+        if node.incarnation != incarnation || node.requests.is_empty() {
+            return;
+        }
+
+        let refused = refused_addresses(sent).unwrap_or_default();
+        for (address, request) in &mut node.requests {
+            // A denial has the number 0, so it precedes every request.
+            if number >= request.first_heartbeat && !refused.contains(address) {
+                request.reserved_by = request.reserved_by.with(sent.host);
+            }
+        }
+    }
+
+    /// Records the new requests of a heartbeat, and judges the addresses that its sender has acquired.
+    fn heartbeat_sent(&mut self, sent: &Sent<'_>, number: u64, report: &Report) -> Verdict {
+        let node = self.nodes.entry(sent.host).or_default();
+        let incarnation = report.life;
+        let list_name = sent.envelope.voters;
+        if node.incarnation != incarnation || node.list_name != list_name {
+            *node = Node { incarnation, list_name, ..Node::default() };
+        }
+
+        let is_unchanged = node.digest == report.digest && node.lists.is_some();
+        if is_unchanged || self.has_seen_clone {
+            return Ok(());
+        }
+
+        let previous = node.lists.take();
+        node.digest = report.digest;
+        node.lists = report.lists.clone();
+        let (Some(previous), Some(lists)) = (previous, &report.lists) else {
+            // Without both lists, the rule cannot tell when an address was first requested.
+            node.requests.clear();
+            return Ok(());
+        };
+
+        for address in lists.holds.iter() {
+            // An address that was still being released may have kept its permit.
+            if !previous.holds.contains(address) && !previous.leaving.contains(address) {
+                let request = Request { first_heartbeat: number, reserved_by: HostSet::default() };
+                node.requests.insert(*address, request);
+            }
+        }
+
+        // A request ends when the node acquires the address, or gives it up.
+        let needed = other_voters_needed(sent);
+        for (address, request) in node.requests.extract_if(.., |address, _| !lists.coming.contains(address)) {
+            self.finished_requests += 1;
+            let reserved = request.reserved_by.len() as usize;
+            if lists.holds.contains(&address) && reserved < needed {
+                let host = sent.host;
+                let what =
+                    format!("{host} serves {address}, which only {reserved} other voters have reserved");
+                return Err(Violation::safety("address-has-permit", what));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The addresses that a grant refuses, if it has such a list.
+fn refused_addresses(grant: &Sent<'_>) -> Option<Addresses> {
+    let list = grant.bytes.get(GRANT_LENGTH..)?.strip_prefix(REFUSED_MARKER)?;
+    take_addresses(&mut Reader::new(list)).ok()
+}
+
+/// How many voters besides the sender of a heartbeat make a majority. The sender's own vote is not on the wire.
+fn other_voters_needed(heartbeat: &Sent<'_>) -> usize {
+    match heartbeat.daemon.node_list() {
+        Some(list) if !list.is_pair() && list.name() == heartbeat.envelope.voters => {
+            list.voters().count() / 2
+        }
+        // A pair needs no permits, and the voters are unknown if the sender has changed its list meanwhile.
+        _ => 0,
     }
 }
