@@ -1,10 +1,13 @@
-//! Which rules say who serves a public address: CTDB's takeover runs, or the leases of a majority.
+//! Decides which [`Rules`] place the public addresses: CTDB's takeover runs, or the leases of a majority.
 //!
-//! Clusters in which only some nodes support leases. Beside stock ctdbd, or `standind --no-quorum`, all follow
-//! CTDB's rules.
+//! Leases are used only if there are at least three nodes and all of them support leases. Beside stock ctdbd, or
+//! `standind --no-quorum`, all nodes follow CTDB's rules. Such a cluster is *mixed*.
 //!
-//! A node that knows leases says so on its link to each node as soon as they are connected, and again when it has
-//! something else to say. Others pass over that message, and are known by their silence.
+//! A node that supports leases sends an [`Announcement`] to each node as soon as they are connected, and again when its
+//! content changes. Other nodes ignore that message, and are recognised by their silence.
+//!
+//! [`Daemon::goes_by_ctdb`] switches between the rules. CTDB's rules do not prevent split brain, so a node that has a lease
+//! never falls back to them merely because it has lost contact with others.
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
@@ -20,32 +23,43 @@ use super::super::super::types::{Pnn, SrvId};
 use super::super::super::wire::MessageData;
 use super::super::{Daemon, Out};
 
-/// A node that is connected for so long, speaks, and has not said that it knows leases, does not.
+/// A node that is connected for this long, and sends messages but no announcement, does not support leases.
 pub(super) const SAID_WITHIN: Duration = Duration::from_secs(2);
 
-/// The rules in force, and how things stand by them.
+/// With two nodes, each would lose its lease when the other fails.
+const MIN_VOTERS: usize = 3;
+
+/// Where the sender's clock begins in an announcement's message, after the flags and their padding.
+const CLOCK_OFFSET: usize = 4;
+/// Where the numbers of the nodes without leases begin in that message.
+const LACKING_OFFSET: usize = 12;
+
+/// The digest of a node's address lists, and how often this node's own addresses had changed when it processed them.
+type ReportVersion = (u64, u64);
+
+/// The active rules, with their state.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) enum Rules {
     /// CTDB's: a leader places addresses by takeover runs.
     TakeoverRuns {
-        /// How long leases last once all nodes know them, and there are more than two.
+        /// The timing for leases, should they become possible. None if this node does not support them.
         leases: Option<Timing>,
     },
     /// The leases of a majority.
     Leases(Lease),
 }
 
-/// What the leases say of this node.
+/// This node's state in the lease protocol.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct Lease {
     pub(in super::super) timing: Timing,
-    /// The node that leads by them.
+    /// The leader of the lease protocol.
     pub(in super::super) leader: Option<Pnn>,
     /// Whether a majority lets this node have addresses.
     pub(in super::super) is_held: bool,
-    /// The addresses that it is to serve.
+    /// The addresses that this node is to serve.
     pub(in super::super) serves: BTreeSet<IpAddr>,
 }
 
@@ -65,7 +79,7 @@ impl Rules {
         Self::Leases(Lease { timing, leader: None, is_held: false, serves: BTreeSet::new() })
     }
 
-    /// How things stand by leases, if they are in force.
+    /// This node's state in the lease protocol, if leases are active.
     pub(in super::super) const fn lease(&self) -> Option<&Lease> {
         match self {
             Self::Leases(lease) => Some(lease),
@@ -73,12 +87,12 @@ impl Rules {
         }
     }
 
-    /// Whether leases are in force.
+    /// Whether leases are active.
     pub(in super::super) const fn are_leases(&self) -> bool {
         self.lease().is_some()
     }
 
-    /// How long leases last, in force or not; none on a node that knows none.
+    /// The timing of leases, active or not. None if this node does not support them.
     pub(in super::super) fn timing(&self) -> Option<Timing> {
         match self {
             Self::Leases(lease) => Some(lease.timing),
@@ -86,7 +100,7 @@ impl Rules {
         }
     }
 
-    /// Leases last so from now on.
+    /// Changes the timing of leases, active or not.
     pub(in super::super) const fn set_timing(&mut self, timing: Timing) {
         match self {
             Self::Leases(lease) => lease.timing = timing,
@@ -94,7 +108,7 @@ impl Rules {
         }
     }
 
-    /// The leases say whether this node is to serve an address.
+    /// Records whether the leases let this node serve an address.
     pub(in super::super) fn set_leased(&mut self, address: IpAddr, serves: bool) {
         if let Self::Leases(lease) = self {
             if serves {
@@ -105,250 +119,365 @@ impl Rules {
         }
     }
 
-    /// Leases begin: this node is to serve these addresses.
-    pub(in super::super) fn set_all_leased(&mut self, all: impl Iterator<Item = IpAddr>) {
+    /// Records all addresses that this node is to serve, when leases become active.
+    pub(in super::super) fn set_all_leased(&mut self, addresses: impl Iterator<Item = IpAddr>) {
         if let Self::Leases(lease) = self {
-            lease.serves = all.collect();
+            lease.serves = addresses.collect();
         }
     }
 
-    /// Whether this node is to serve an address by its lease; none where CTDB's rules hold.
+    /// Whether this node is to serve an address by its lease. None under CTDB's rules.
     pub(in super::super) fn leased(&self, address: IpAddr) -> Option<bool> {
         self.lease().map(|lease| lease.serves.contains(&address))
     }
 }
 
-/// What a node says of leases: that it knows them, and this.
+/// The message by which a node shows that it supports leases.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Word {
-    /// The node knows of another that lacks leases.
+struct Announcement {
+    /// The sender knows of a node that lacks leases.
     mixed: bool,
-    /// The node goes by CTDB's rules now.
+    /// The sender follows CTDB's rules now.
     by_ctdb: bool,
-    /// The node has outgrown leases, and counts as one that lacks them.
+    /// The sender has given up leases for good, and counts as a node that lacks them.
     #[cfg_attr(feature = "serde", serde(default))]
     withdrawn: bool,
 }
 
+impl Announcement {
+    const MIXED: u8 = 1;
+    const BY_CTDB: u8 = 2;
+    const WITHDRAWN: u8 = 4;
+
+    const fn from_flags(flags: u8) -> Self {
+        Self {
+            mixed: flags & Self::MIXED != 0,
+            by_ctdb: flags & Self::BY_CTDB != 0,
+            withdrawn: flags & Self::WITHDRAWN != 0,
+        }
+    }
+
+    const fn to_flags(self) -> u8 {
+        let mixed = if self.mixed { Self::MIXED } else { 0 };
+        let by_ctdb = if self.by_ctdb { Self::BY_CTDB } else { 0 };
+        let withdrawn = if self.withdrawn { Self::WITHDRAWN } else { 0 };
+        mixed | by_ctdb | withdrawn
+    }
+}
+
+/// What this node knows about another node's support for leases.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Peer {
-    /// Since when the node is connected.
-    since: Option<Instant>,
-    /// What the node has said on this connection.
-    word: Option<Word>,
-    /// A heartbeat has come since: it knows leases, though its word may take long on a bad network.
-    beats: bool,
-    /// When its last heartbeat came, unless it followed CTDB's rules then.
+    /// None while the node is disconnected.
+    #[cfg_attr(feature = "serde", serde(alias = "since"))]
+    connected_since: Option<Instant>,
+    /// Its latest announcement on this connection.
+    #[cfg_attr(feature = "serde", serde(alias = "word"))]
+    announcement: Option<Announcement>,
+    /// A heartbeat has arrived since the last disconnection. That proves support for leases, even if a bad network delays
+    /// the announcement.
+    #[cfg_attr(feature = "serde", serde(alias = "beats"))]
+    sends_heartbeats: bool,
+    /// When its last heartbeat arrived, unless it followed CTDB's rules then.
     #[cfg_attr(feature = "serde", serde(default))]
     requested_lease: Option<Instant>,
-    /// How many heartbeats have come.
+    /// How many of its heartbeats have arrived.
     #[cfg_attr(feature = "serde", serde(default))]
     heartbeats: u64,
-    /// The digest of its addresses that was noted last, and which change of ours that was.
+    /// The last report of its addresses that this node has processed.
     #[cfg_attr(feature = "serde", serde(default))]
-    noted: Option<(u64, u64)>,
-    /// The node knew no leases when it was last connected.
-    without: bool,
-    /// The node went by CTDB's rules when it last said so: whatever it has may still be on.
+    noted: Option<ReportVersion>,
+    /// It lacked leases when it was last connected. This outlasts the connection.
+    #[cfg_attr(feature = "serde", serde(alias = "without"))]
+    lacks_leases: bool,
+    /// It followed CTDB's rules at its last announcement, so it may serve addresses even while it is disconnected.
     by_ctdb: bool,
-    /// The node's clock, on this connection.
+    /// The rate of its clock, as measured on this connection.
     #[cfg_attr(feature = "serde", serde(default))]
     clock: ClockRate,
 }
 
 impl Peer {
     fn has_withdrawn(&self) -> bool {
-        self.word.is_some_and(|word| word.withdrawn)
+        self.announcement.is_some_and(|announcement| announcement.withdrawn)
     }
 
-    /// Whether the node has been connected for long enough to announce leases, and has not.
+    /// Whether the node has sent an announcement or a heartbeat.
+    const fn has_shown_support(&self) -> bool {
+        self.announcement.is_some() || self.sends_heartbeats
+    }
+
+    /// Whether the node has been connected for long enough to show support for leases, and has not.
     fn is_silent(&self, now: Instant) -> bool {
-        !self.beats && self.word.is_none() && self.since.is_some_and(|since| now.since(since) >= SAID_WITHIN)
+        !self.has_shown_support() && self.connected_since.is_some_and(|since| now.since(since) >= SAID_WITHIN)
+    }
+
+    /// Whether the node counts towards the majority that makes this node switch to CTDB's rules.
+    fn calls_for_ctdb(&self, we_have_lease: bool) -> bool {
+        if self.connected_since.is_none() {
+            return false;
+        }
+
+        // Without a lease this node has nothing to lose, so it also follows nodes that have already switched.
+        let announcement = self.announcement.unwrap_or_default();
+        self.lacks_leases || announcement.mixed || (announcement.by_ctdb && !we_have_lease)
+    }
+
+    /// Whether the node lets this node switch to leases.
+    fn allows_leases(&self) -> bool {
+        if self.connected_since.is_some() {
+            self.announcement.is_some_and(|announcement| !announcement.mixed)
+        } else {
+            !self.by_ctdb
+        }
     }
 }
 
-/// Which nodes know leases.
+/// The announcements that this node has sent and received.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct LeaseWords {
     peers: SortedMap<Pnn, Peer>,
-    said: Word,
-    /// When all were last told what our clock shows.
-    #[cfg_attr(feature = "serde", serde(default))]
-    clock_said: Instant,
+    /// This node's current announcement.
+    #[cfg_attr(feature = "serde", serde(alias = "said"))]
+    own: Announcement,
+    /// When it was last broadcast. It is repeated, so that the others can measure the rate of this node's clock.
+    #[cfg_attr(feature = "serde", serde(default, alias = "clock_said"))]
+    broadcast_at: Instant,
 }
 
 impl LeaseWords {
-    /// What this node says, with its clock and the nodes that lack leases.
+    /// Encodes this node's announcement: its flags, its clock, and the nodes that lack leases.
     fn message(&self, now: Instant) -> MessageData {
-        let Word { mixed, by_ctdb, withdrawn } = self.said;
-        let word = u8::from(mixed) | u8::from(by_ctdb) << 1 | u8::from(withdrawn) << 2;
-        let mut data = [&[word, 0, 0, 0][..], &now.0.to_le_bytes()].concat();
-        let lacking = self.peers.iter().filter(|(_, peer)| peer.without);
-        data.extend(lacking.flat_map(|(pnn, _)| pnn.0.to_le_bytes()));
+        let flags: [u8; CLOCK_OFFSET] = [self.own.to_flags(), 0, 0, 0];
+        let mut data = [&flags[..], &now.0.to_le_bytes()].concat();
+        for (pnn, peer) in self.peers.iter() {
+            if peer.lacks_leases {
+                data.extend(pnn.0.to_le_bytes());
+            }
+        }
         MessageData::Raw { srvid: SrvId::KNOWS_LEASES, data }
     }
 
-    /// Whether a node has said, since it is connected, that it knows leases.
-    pub(in super::super) fn knows_leases(&self, pnn: Pnn) -> bool {
-        self.peers.get(&pnn).and_then(|peer| peer.word).is_some_and(|word| !word.withdrawn)
+    /// The other voters that this node knows anything about.
+    fn among(&self, voters: &[Member]) -> impl Iterator<Item = (Pnn, &Peer)> {
+        voters.iter().filter_map(|voter| {
+            let pnn = Pnn(voter.0);
+            Some((pnn, self.peers.get(&pnn)?))
+        })
     }
 
-    /// Whether a node uses leases, and knows of no node that lacks them. Until it is connected, which can take seconds
-    /// after a reboot, its heartbeats tell.
+    /// The first voter that lacks leases.
+    fn first_lacking(&self, voters: &[Member]) -> Option<Pnn> {
+        self.among(voters).find(|(_, peer)| peer.lacks_leases).map(|(pnn, _)| pnn)
+    }
+
+    /// Whether this node has enough evidence of a mixed cluster to give up leases.
+    fn is_mixed(&self, now: Instant, voters: &[Member], has_lease: bool) -> bool {
+        // It takes a majority, which a node that has merely lost contact never hears.
+        let others = self.among(voters).filter(|(_, peer)| peer.calls_for_ctdb(has_lease)).count();
+        let own_vote = usize::from(self.first_lacking(voters).is_some());
+        let has_majority = others + own_vote > voters.len() / 2;
+
+        // Without a lease, a connection to a node that lacks leases suffices: that node serves without a majority anyway.
+        let is_beside_ctdbd = self.among(voters).any(|(_, peer)| peer.lacks_leases && peer.is_silent(now));
+        has_majority || (is_beside_ctdbd && !has_lease)
+    }
+
+    /// Whether there are enough voters for leases, and none of them stands in the way.
+    fn are_leases_possible(&self, voters: &[Member]) -> bool {
+        voters.len() >= MIN_VOTERS
+            && self.among(voters).all(|(_, peer)| !peer.lacks_leases && peer.allows_leases())
+    }
+
+    /// Whether a node has announced support for leases on its current connection.
+    pub(in super::super) fn knows_leases(&self, pnn: Pnn) -> bool {
+        let announcement = self.peers.get(&pnn).and_then(|peer| peer.announcement);
+        announcement.is_some_and(|announcement| !announcement.withdrawn)
+    }
+
+    /// Whether a node uses leases, and knows of no node that lacks them.
     pub(super) fn uses_leases(&self, now: Instant, pnn: Pnn) -> bool {
         let Some(peer) = self.peers.get(&pnn) else { return false };
-        match peer.word {
-            Some(word) => !word.mixed && !word.by_ctdb,
-            None => peer.requested_lease.is_some_and(|at| now.since(at) < SAID_WITHIN),
+        match peer.announcement {
+            Some(announcement) => !announcement.mixed && !announcement.by_ctdb,
+            // Connecting can take seconds after a reboot. Until then, its heartbeats show which rules it follows.
+            None => peer.requested_lease.is_some_and(|requested_at| now.since(requested_at) < SAID_WITHIN),
         }
     }
 
-    /// A node's heartbeat requests a grant of this length.
+    /// Records that a node's heartbeat requests a grant of this length. Under CTDB's rules it requests [`EXTERNAL_GRANT`].
     pub(super) fn note_request(&mut self, now: Instant, from: Pnn, grant: Duration) {
         self.peers.entry(from).or_default().requested_lease = (grant < EXTERNAL_GRANT).then_some(now);
     }
 
     /// Whether a node lacked leases when it was last connected.
     pub(super) fn lacks_leases(&self, pnn: Pnn) -> bool {
-        self.peers.get(&pnn).is_some_and(|peer| peer.without)
+        self.peers.get(&pnn).is_some_and(|peer| peer.lacks_leases)
     }
 
-    /// What was noted last of the addresses of a node.
-    pub(in super::super) fn noted(&self, pnn: Pnn) -> Option<(u64, u64)> {
+    /// The last report of a node's addresses that this node has processed. An equal one can be skipped.
+    pub(in super::super) fn noted(&self, pnn: Pnn) -> Option<ReportVersion> {
         self.peers.get(&pnn).and_then(|peer| peer.noted)
     }
 
-    pub(in super::super) fn note(&mut self, pnn: Pnn, noted: (u64, u64)) {
-        self.peers.entry(pnn).or_default().noted = Some(noted);
+    /// Records that this node has processed a report of a node's addresses.
+    pub(in super::super) fn note(&mut self, pnn: Pnn, version: ReportVersion) {
+        self.peers.entry(pnn).or_default().noted = Some(version);
     }
 
-    /// How many heartbeats have come from a node.
+    /// How many heartbeats have arrived from a node.
     pub(in super::super) fn heartbeats(&self, pnn: Pnn) -> u64 {
         self.peers.get(&pnn).map_or(0, |peer| peer.heartbeats)
     }
 }
 
 impl Daemon {
-    /// Whether this node was started with leases, whether or not they are in use.
+    /// Whether this node was started with support for leases, whether or not they are active.
     pub(in super::super) fn knows_leases(&self) -> bool {
         self.rules.timing().is_some()
     }
 
-    /// A node is connected: it is told that this one knows leases.
+    /// Sends this node's announcement to a node that has just connected.
     pub(in super::super) fn say_lease_word(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
         if self.knows_leases() {
-            self.lease_words.peers.entry(to).or_default().since = Some(now);
+            self.lease_words.peers.entry(to).or_default().connected_since = Some(now);
             self.tell(out, to, &self.lease_words.message(now));
         }
     }
 
-    /// This node follows CTDB's rules for good, and tells the others.
+    /// Switches to CTDB's rules for good, and announces that.
     pub(super) fn announce_withdrawal(&mut self, now: Instant, out: Out<'_>) {
         self.rules = Rules::TakeoverRuns { leases: self.rules.timing() };
         self.changed = true;
         self.prompt();
 
-        self.lease_words.said = Word { mixed: true, by_ctdb: true, withdrawn: true };
+        self.lease_words.own = Announcement { mixed: true, by_ctdb: true, withdrawn: true };
         self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.message(now));
     }
 
-    /// A node says that it knows leases, and what its clock shows.
+    /// Handles another node's announcement. [`LeaseWords::message`] has the format; all but the flags is optional.
     pub(in super::super) fn lease_word_heard(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
-        if let (true, &[word, ..]) = (self.knows_leases(), data) {
-            let peer = self.lease_words.peers.entry(from).or_default();
-            peer.word = Some(Word { mixed: word & 1 != 0, by_ctdb: word & 2 != 0, withdrawn: word & 4 != 0 });
-            (peer.without, peer.by_ctdb) = (false, word & 2 != 0);
-            let theirs = data.get(4..).and_then(|clock| Some(u64::from_le_bytes(*clock.first_chunk()?)));
-            if let Some(millionths) = theirs.and_then(|theirs| peer.clock.heard(now, theirs)) {
-                out.notice(Notice::ClockApart { pnn: from, millionths });
-            }
-            // Of nodes that this one has not met, others remember it.
-            for lacking in data.get(12..).unwrap_or_default().as_chunks().0 {
-                let lacking = Pnn(u32::from_le_bytes(*lacking));
-                if self.state.is_peer(lacking) && lacking != from {
-                    let peer = self.lease_words.peers.entry(lacking).or_default();
-                    peer.without |= peer.word.is_none() && !peer.beats;
+        if !self.knows_leases() {
+            return;
+        }
+        let Some(&flags) = data.first() else { return };
+
+        let announcement = Announcement::from_flags(flags);
+        let sender = self.lease_words.peers.entry(from).or_default();
+        sender.announcement = Some(announcement);
+        sender.lacks_leases = false;
+        sender.by_ctdb = announcement.by_ctdb;
+
+        // Leases are safe only while the clocks run at nearly the same rate.
+        if let Some(clock) = data.get(CLOCK_OFFSET..).and_then(<[u8]>::first_chunk)
+            && let Some(millionths) = sender.clock.heard(now, u64::from_le_bytes(*clock))
+        {
+            out.notice(Notice::ClockApart { pnn: from, millionths });
+        }
+
+        // The sender may remember nodes without leases that this node has never met. First-hand knowledge prevails.
+        let (numbers, _) = data.get(LACKING_OFFSET..).unwrap_or_default().as_chunks();
+        for number in numbers {
+            let pnn = Pnn(u32::from_le_bytes(*number));
+            if self.state.is_peer(pnn) && pnn != from {
+                let peer = self.lease_words.peers.entry(pnn).or_default();
+                if !peer.has_shown_support() {
+                    peer.lacks_leases = true;
                 }
             }
         }
     }
 
-    /// A heartbeat has come.
+    /// Records a heartbeat, which proves that its sender supports leases.
     pub(in super::super) fn heartbeat_heard(&mut self, from: Pnn) {
         if let Some(peer) = self.lease_words.peers.get_mut(&from) {
-            (peer.beats, peer.without) = (true, false);
+            peer.sends_heartbeats = true;
+            peer.lacks_leases = false;
             peer.heartbeats += 1;
         }
     }
 
-    /// The connection with a node is over.
-    pub(in super::super) fn forget_lease_word(&mut self, of: Pnn) {
-        if let Some(peer) = self.lease_words.peers.get_mut(&of) {
-            (peer.since, peer.word, peer.beats) = (None, None, false);
+    /// Forgets what a node has shown on a connection that has closed. It may come back as another program.
+    pub(in super::super) fn forget_lease_word(&mut self, pnn: Pnn) {
+        if let Some(peer) = self.lease_words.peers.get_mut(&pnn) {
+            peer.connected_since = None;
+            peer.announcement = None;
+            peer.sends_heartbeats = false;
             peer.clock = ClockRate::default();
         }
     }
 
-    /// Whether this node goes by CTDB's rules from now on. It does once a majority of the voters knows of a node
-    /// without leases: a node that has merely lost contact never hears that. Without a lease it is enough to be
-    /// connected to such a node, which serves without a majority anyway. It does no more once no such node is
-    /// left, and it has a lease, and no address is being moved.
+    /// Switches the rules if the cluster calls for that, and returns whether this node now follows CTDB's.
+    ///
+    /// It switches to CTDB's rules if the cluster is [mixed](LeaseWords::is_mixed) or too small. It switches to leases once
+    /// they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that no address is moving.
     pub(in super::super) fn goes_by_ctdb(
         &mut self,
         now: Instant,
         out: Out<'_>,
         voters: &[Member],
-        leased: bool,
-        calm: bool,
+        has_lease: bool,
+        is_calm: bool,
     ) -> bool {
-        for (pnn, peer) in self.lease_words.peers.iter_mut() {
-            peer.without |= peer.has_withdrawn() || (peer.is_silent(now) && self.keepalive.has_heard(*pnn));
-        }
-        let known = |voter: &Member| Some((Pnn(voter.0), self.lease_words.peers.get(&Pnn(voter.0))?));
-        let peers = || voters.iter().filter_map(known);
-        let without = peers().find(|(_, peer)| peer.without).map(|(pnn, _)| pnn);
-        // A node that has no lease has nothing to lose, and follows the others.
-        let says = |peer: &Peer| {
-            let word = peer.word.unwrap_or_default();
-            peer.since.is_some() && (peer.without || word.mixed || (word.by_ctdb && !leased))
-        };
-        let saying = peers().filter(|(_, peer)| says(peer)).count() + usize::from(without.is_some());
-        let all_know = peers().all(|(_, peer)| match peer.since {
-            Some(_) => peer.word.is_some_and(|word| !word.mixed),
-            None => !peer.by_ctdb,
-        });
-        let is_beside_ctdbd = peers().any(|(_, peer)| peer.without && peer.is_silent(now));
-        let is_mixed = saying > voters.len() / 2 || (is_beside_ctdbd && !leased);
+        self.detect_nodes_without_leases(now);
+        let lacking = self.lease_words.first_lacking(voters);
+
         match self.rules {
-            // Of two, either would lose all with the other.
-            Rules::Leases(Lease { timing, .. }) if voters.len() < 3 || is_mixed => {
-                self.rules = Rules::TakeoverRuns { leases: Some(timing) };
-                out.notice(match voters.len() as u32 {
-                    nodes @ ..3 => Notice::NoMajorityPossible { nodes },
-                    _ => Notice::LeasesOff { without },
-                });
-                self.changed = true;
-                self.prompt();
+            Rules::Leases(Lease { timing, .. }) => {
+                if voters.len() < MIN_VOTERS {
+                    self.switch_to_ctdb(
+                        out,
+                        timing,
+                        Notice::NoMajorityPossible { nodes: voters.len() as u32 },
+                    );
+                } else if self.lease_words.is_mixed(now, voters, has_lease) {
+                    self.switch_to_ctdb(out, timing, Notice::LeasesOff { without: lacking });
+                }
             }
-            Rules::TakeoverRuns { leases: Some(timing) }
-                if without.is_none() && all_know && leased && calm && voters.len() > 2 =>
-            {
-                self.rules = Rules::by_lease(timing);
-                out.notice(Notice::LeasesOn);
-                out.notice(Notice::LeaseTaken);
+            Rules::TakeoverRuns { leases: Some(timing) } => {
+                if has_lease && is_calm && self.lease_words.are_leases_possible(voters) {
+                    self.rules = Rules::by_lease(timing);
+                    out.notice(Notice::LeasesOn);
+                    out.notice(Notice::LeaseTaken);
+                }
             }
-            Rules::Leases(_) | Rules::TakeoverRuns { .. } => {}
+            Rules::TakeoverRuns { leases: None } => {}
         }
+
         let by_ctdb = !self.rules.are_leases();
-        let word = Word { mixed: without.is_some(), by_ctdb, withdrawn: false };
-        let clock_due = now.since(self.lease_words.clock_said) >= SAID_EVERY;
-        if core::mem::replace(&mut self.lease_words.said, word) != word || clock_due {
-            self.lease_words.clock_said = now;
+        self.announce(now, out, Announcement { mixed: lacking.is_some(), by_ctdb, withdrawn: false });
+        by_ctdb
+    }
+
+    /// Marks the nodes that have withdrawn, or have failed to show support for leases in time.
+    fn detect_nodes_without_leases(&mut self, now: Instant) {
+        for (pnn, peer) in self.lease_words.peers.iter_mut() {
+            // Silence proves nothing if the node sends nothing else either.
+            if peer.has_withdrawn() || (peer.is_silent(now) && self.keepalive.has_heard(*pnn)) {
+                peer.lacks_leases = true;
+            }
+        }
+    }
+
+    /// Switches to CTDB's rules and logs the reason. The timing is kept for a return to leases.
+    fn switch_to_ctdb(&mut self, out: Out<'_>, timing: Timing, reason: Notice) {
+        self.rules = Rules::TakeoverRuns { leases: Some(timing) };
+        out.notice(reason);
+        self.changed = true;
+        self.prompt();
+    }
+
+    /// Broadcasts this node's announcement if it has changed, or if a repetition is due.
+    fn announce(&mut self, now: Instant, out: Out<'_>, announcement: Announcement) {
+        let has_changed = announcement != self.lease_words.own;
+        let is_due = now.since(self.lease_words.broadcast_at) >= SAID_EVERY;
+        if has_changed || is_due {
+            self.lease_words.own = announcement;
+            self.lease_words.broadcast_at = now;
             self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.message(now));
         }
-        by_ctdb
     }
 }
