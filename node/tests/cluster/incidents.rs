@@ -1,7 +1,15 @@
 //! The flight recorder: incidents on real hosts are recorded, collected, and replayed with identical decisions.
+//!
+//! Each daemon records its inputs and decisions in a *ring* file, and stores the part around an *incident*. `standin incident
+//! save` collects the recordings of all nodes in one file, and `standin replay` runs them again. Its *account* is the output
+//! of `--json`, and its *page* that of `--html`.
+//!
+//! The hosts are network namespaces. A test returns at once if `hosts` cannot make them. `assert_in_time!` marks the
+//! assertions that a stall of the test machine can break.
 
 use std::fs;
-use std::path::Path;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -9,7 +17,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use standin_recording::events;
 use standin_recording::file::parts;
-use standin_recording::record::{Record, frames, records};
+use standin_recording::record::{Header, Record, frames, records};
 use standin_testbed::{Client, CommandOutput, Network, Testbed, assert_in_time};
 
 use super::common::bed::{assert_unless_stalled, log, served_by_any, shows, wait};
@@ -18,210 +26,337 @@ use super::{
     standin, wait_out_start_up, wait_until_healthy, write,
 };
 
-/// In the text and the output of commands.
+/// Appears in the text and the output of commands, and must not appear in a recording.
 const SECRET: &str = "hunter2";
-/// An interface's name, which only the recording brings into the page.
+/// An interface name that the page must escape. Only the recording brings it there.
 const MARKUP: &str = "<b>&x";
 
-/// A directory as the nodes see it; outside it is `log`.
+/// The nodes' path of a directory that the test sees as `log` in each node's directory.
 const SHARED: &str = "/var/log/ctdb";
 
+/// The exit status of `replay` for a damaged or unsuitable file.
+const BAD_DATA: i32 = 65;
+
+/// Runs `standin replay` in the directory of the file.
 fn replay(file: &Path, arguments: &[&str]) -> CommandOutput {
-    let directory = file.parent().unwrap();
-    Command::new(STANDIN)
-        .current_dir(directory)
-        .arg("replay")
-        .arg(file)
-        .args(arguments)
-        .output()
-        .unwrap()
-        .into()
+    let mut command = Command::new(STANDIN);
+    command.current_dir(file.parent().unwrap()).arg("replay").arg(file).args(arguments);
+    command.output().unwrap().into()
+}
+
+/// Replays a file, which must succeed, and returns the output.
+#[track_caller]
+fn replay_ok(file: &Path, arguments: &[&str]) -> String {
+    let replayed = replay(file, arguments);
+    assert!(replayed.ok(), "{replayed:?}");
+    replayed.out
+}
+
+#[track_caller]
+fn assert_contains(text: &str, expected: &str) {
+    assert!(text.contains(expected), "{expected:?} is missing from: {text}");
+}
+
+/// The command that writes [`incident_file`]. An empty `selection` selects the latest incident.
+fn save_command(selection: &str) -> String {
+    format!("{STANDIN} incident save {selection} --output {SHARED}/incident")
+}
+
+/// Where the test finds the incident that a node has saved.
+fn incident_file(bed: &Testbed, node: usize) -> PathBuf {
+    bed.folder(node).join("log/incident")
 }
 
 /// Saves the latest incident on a node, and returns the file's content.
 fn save(bed: &Testbed, node: usize) -> Vec<u8> {
-    shell(bed, node, &format!("{STANDIN} incident save --output {SHARED}/incident"));
-    fs::read(bed.folder(node).join("log/incident")).unwrap()
+    shell(bed, node, &save_command(""));
+    fs::read(incident_file(bed, node)).unwrap()
 }
 
-/// The events of a file, which must have them for every input that its daemons have handled.
+fn array(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+/// The seconds between two times in microseconds.
+fn seconds_between(from: &Value, to: &Value) -> f64 {
+    (to.as_f64().unwrap() - from.as_f64().unwrap()) / 1e6
+}
+
+/// The events of a file, as text. Every snapshot and every record of decisions must have valid ones.
 fn events_of(file: &[u8]) -> String {
-    let all = parts(file).flat_map(|part| frames(part.frames));
-    let all = all.filter(|frame| matches!(frame.record, Record::Snapshot { .. } | Record::Decisions(_)));
-    format!("{:?}", all.flat_map(|frame| events::decode(frame.events).unwrap()).collect::<Vec<_>>())
+    let events: Vec<_> = parts(file)
+        .flat_map(|part| frames(part.frames))
+        .filter(|frame| matches!(frame.record, Record::Snapshot { .. } | Record::Decisions(_)))
+        .flat_map(|frame| events::decode(frame.events).unwrap())
+        .collect();
+    format!("{events:?}")
 }
 
-/// The same file with the first record changed that `change` has a replacement for.
+/// The first recording of a file, with one record replaced: the first for which `change` returns a replacement.
 fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<'a>>) -> Vec<u8> {
-    let start = standin_recording::file::MAGIC.len() + 4;
+    let records_start = standin_recording::file::MAGIC.len() + 4;
     let part = parts(file).next().unwrap().cut(0, u64::MAX);
-    let (mut out, mut is_changed) = (part[..start].to_vec(), false);
-    for (_, record) in records(&part[start..]) {
-        let changed = change(&record).filter(|_| !is_changed);
-        is_changed |= changed.is_some();
-        changed.unwrap_or(record).write(&mut out);
+
+    let mut result = part[..records_start].to_vec();
+    let mut is_changed = false;
+    for (_, record) in records(&part[records_start..]) {
+        if !is_changed && let Some(replacement) = change(&record) {
+            is_changed = true;
+            replacement.write(&mut result);
+        } else {
+            record.write(&mut result);
+        }
     }
-    out
+    result
 }
 
+/// The first recording of a file, with a changed header.
+fn with_header(file: &[u8], change: fn(&mut Header)) -> Vec<u8> {
+    rewritten(file, |record| {
+        let Record::Header(mut header) = record.clone() else { return None };
+        change(&mut header);
+        Some(Record::Header(header))
+    })
+}
+
+/// Recording takes many seconds, so all checks of a replay share this one incident.
 #[test]
 fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     let Some(mut bed) = hosts("toml-replay", NODES) else { return };
     let addresses = bed.addresses()[..2].to_vec();
-    let mut text = nodes_line(&ALL);
-    for (address, node) in addresses.iter().zip([1, 2]) {
-        text += &(section(address).replace("\"eth1\"", &format!("['eth1', '{MARKUP}']")) + &prefer(node));
-    }
-    text += &format!(
-        "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ] || {SECRET}'\nevery = '200ms'\n\
-         [commands]\naddress-up = 'echo {SECRET}'\n"
-    );
-    write(&bed, &text);
+    write(&bed, &config_with_secrets(&addresses));
     let client = Client::asking(&bed, &addresses).unwrap();
     bed.start_all().unwrap();
-    client.wait(Instant::now(), LIMIT, |all| all[0].1 == Some(1) && all[1].1 == Some(2)).unwrap();
-    // The shell's complaint quotes the command, and travels to the other nodes. A reload reads the command again.
-    shell(&bed, 0, "touch /run/sick");
-    shows(|| log(&bed, 0), "check-down");
-    shows(|| standin(&bed, 1, "status --json"), SECRET);
-    shell(&bed, 0, &format!("rm /run/sick && {STANDIN} reload"));
-    shows(|| standin(&bed, 1, "status"), "Cluster healthy");
-    sleep(Duration::from_secs(2));
+    client.wait(Instant::now(), LIMIT, |holders| holders[0].1 == Some(1) && holders[1].1 == Some(2)).unwrap();
 
+    spread_the_secret(&bed);
+
+    // Node 1 is cut off, and comes back.
     bed.partition(Network::Private, &[&[1], &[0, 2]]).unwrap();
     served_by_any(&client, &[0, 2], LIMIT);
     sleep(Duration::from_millis(1_500));
     bed.heal(Network::Private).unwrap();
     sleep(Duration::from_secs(2));
     wait_until_healthy(&bed, &ALL);
+
+    // Node 2 loses power, and the client measures the downtime of its address.
     let lost = Instant::now();
     bed.power_off(2).unwrap();
     served_by_any(&client, &[0, 1], LIMIT);
     let measured = client.longest_gap(addresses[1], lost, Instant::now()).length().as_secs_f64();
     sleep(Duration::from_millis(1_500));
+
     shows(|| log(&bed, 0), "incident-saved");
     let list = standin(&bed, 0, "incident list");
-    assert!(list.contains("node 10.77.0.3 lost"), "{list}");
-    assert!(
-        list.contains("node 10.77.0.2 cut off") && list.contains("10.77.0.3: it is not reachable"),
-        "{list}"
-    );
-    let (bytes, file) = (save(&bed, 0), bed.folder(0).join("log/incident"));
-    assert_eq!(
-        shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*"),
-        "600\n700\n600\n"
-    );
+    assert_contains(&list, "node 10.77.0.3 lost");
+    assert_contains(&list, "node 10.77.0.2 cut off");
+    assert_contains(&list, "10.77.0.3: it is not reachable");
 
-    let replayed = replay(&file, &["--json", "--html", "page.html"]);
-    assert!(replayed.ok(), "{replayed:?}");
-    let account: Value = serde_json::from_str(&replayed.out).unwrap();
-    assert_eq!((&account["identical"], &account["problems"]), (&json!(true), &json!([])));
-    for host in [0, 1] {
-        let recording = &account["hosts"][host]["recordings"][0];
-        assert!(
-            recording["decisions"].as_u64() > Some(500) && recording["aligned_by_messages"] == true,
-            "{account}"
-        );
-    }
-    assert!(
-        account["addresses"].as_array().unwrap().iter().all(|one| one["split_brain_us"] == 0),
-        "{account}"
-    );
-    let last = account["addresses"][1]["outages"].as_array().unwrap().last().unwrap();
-    let reported = (last["to_us"].as_f64().unwrap() - last["from_us"].as_f64().unwrap()) / 1e6;
-    assert_unless_stalled(&bed, last["before"] == 2, &last.to_string());
-    assert_in_time!((reported - measured).abs() < 0.2, "{measured} s: {last}");
-    let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
-    assert!(page.contains("\\u003cb>&x") && !page.contains(MARKUP));
+    let bytes = save(&bed, 0);
+    let file = incident_file(&bed, 0);
+    let modes =
+        shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*");
+    assert_eq!(modes, "600\n700\n600\n");
 
-    let (trace, states) = (
-        replay(&file, &["--trace", "inputs"]).out,
-        replay(&file, &["--state", "n0@8s", "--state", "n1@8s"]).out,
-    );
-    assert!(
-        trace.contains(" input datagram from ")
-            && trace.contains(" lease-lost ")
-            && states.contains("[redacted "),
-        "{states}"
-    );
-    let stored = fs::read_dir(bed.folder(0).join("moves/incidents")).unwrap().next().unwrap().unwrap().path();
-    let events = [events_of(&bytes), events_of(&fs::read(stored).unwrap())];
-    assert!(events.iter().all(|all| all.contains("check-down") && !all.contains(SECRET)));
-    for recorded in [String::from_utf8_lossy(&bytes).into_owned(), trace, states, page] {
-        assert!(!recorded.contains(SECRET));
-    }
+    let (account, page) = replay_to_account_and_page(&file);
+    assert_identical_without_split_brain(&account);
+    assert_last_outage_is_the_power_loss(&bed, &account, measured);
+    assert!(page.contains("\\u003cb>&x"), "the page lacks the escaped interface name");
+    assert!(!page.contains(MARKUP), "the page has unescaped markup");
+    assert_secret_is_redacted(&bed, &file, &page);
+    assert_scenario_has_both_faults(&file);
 
-    let derived = replay(&file, &["--into-scenario", "incident.scn"]).out;
-    let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
-    // Faults are inferred from gaps between heartbeats, which a stall of the lost host leaves too.
-    assert_in_time!(derived.contains("it fails over the same way"), "{derived}{scenario}");
-    assert_in_time!(
-        scenario.contains("partition private n0 n2 | n1") && scenario.contains("power-off n2"),
-        "{scenario}"
-    );
     drop(client);
     for option in ["--html", "--into-scenario"] {
-        assert!(!replay(&file, &[option, "incident"]).ok() && fs::read(&file).unwrap() == bytes, "{option}");
+        assert!(!replay(&file, &[option, "incident"]).ok(), "{option} accepts the recording as its output");
+        assert!(fs::read(&file).unwrap() == bytes, "{option} has overwritten the recording");
     }
     bad_files_are_replayed_as_far_as_valid(&bytes, &file.with_file_name("bad"));
 }
 
-fn bad_files_are_replayed_as_far_as_valid(bytes: &[u8], path: &Path) {
-    let mut flipped = bytes.to_vec();
-    flipped[bytes.len() / 4] ^= 4;
-    let with_header = |change: fn(&mut standin_recording::record::Header)| {
-        rewritten(bytes, |record| {
-            let Record::Header(mut header) = record.clone() else { return None };
-            change(&mut header);
-            Some(Record::Header(header))
-        })
-    };
-    let other_build = with_header(|header| header.sources = "0".into());
-    let undecided = rewritten(bytes, |record| {
-        matches!(record, Record::Decisions(all) if all.len() > 12).then_some(Record::Decisions(&[]))
-    });
-    for (content, arguments, status, said, is_replayed) in [
-        (bytes[..bytes.len() - 13].to_vec(), &[][..], 65, "the last record is torn", true),
-        (flipped, &[], 65, "in the recording of 10.77.0.1: ", true),
-        ([bytes, &with_header(|header| header.installation += 1)].concat(), &[], 65, "another cluster", true),
-        (other_build.clone(), &[], 65, "recorded by another build", false),
-        (other_build, &["--other-build"], 0, "recorded by another build", true),
-        (undecided, &[], 1, "a decision differs", false),
-        (b"nodes = []".to_vec(), &[], 65, "not a recording", false),
-    ] {
-        fs::write(path, content).unwrap();
-        let result = replay(path, arguments);
-        assert!(
-            result.status == status && format!("{}{}", result.err, result.out).contains(said),
-            "{said}: {result:?}"
-        );
-        assert_eq!(result.out.contains("decisions are identical"), is_replayed, "{said}: {result:?}");
+/// A configuration with [`SECRET`] in a check and a hook. The two addresses prefer nodes 1 and 2, and name [`MARKUP`].
+fn config_with_secrets(addresses: &[Ipv4Addr]) -> String {
+    let mut text = nodes_line(&ALL);
+    for (address, node) in addresses.iter().zip([1, 2]) {
+        text += &section(address).replace("\"eth1\"", &format!("['eth1', '{MARKUP}']"));
+        text += &prefer(node);
+    }
+    text += &format!(
+        "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ] || {SECRET}'\nevery = '200ms'\n\
+         [commands]\naddress-up = 'echo {SECRET}'\n"
+    );
+    text
+}
+
+/// Brings the secret into the daemons' inputs, and leaves the cluster healthy.
+fn spread_the_secret(bed: &Testbed) {
+    // The shell's error message quotes the check's command, and travels to the other nodes.
+    shell(bed, 0, "touch /run/sick");
+    shows(|| log(bed, 0), "check-down");
+    shows(|| standin(bed, 1, "status --json"), SECRET);
+
+    // A reload reads the command again.
+    shell(bed, 0, &format!("rm /run/sick && {STANDIN} reload"));
+    shows(|| standin(bed, 1, "status"), "Cluster healthy");
+    sleep(Duration::from_secs(2));
+}
+
+/// Replays a file, and returns the account and the HTML of the page.
+fn replay_to_account_and_page(file: &Path) -> (Value, String) {
+    let account = replay_ok(file, &["--json", "--html", "page.html"]);
+    let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
+    (serde_json::from_str(&account).unwrap(), page)
+}
+
+fn assert_identical_without_split_brain(account: &Value) {
+    assert_eq!(account["identical"], true, "{account}");
+    assert_eq!(account["problems"], json!([]));
+
+    // Node 2 has no power, so its recording could not be collected.
+    for host in [0, 1] {
+        let recording = &account["hosts"][host]["recordings"][0];
+        assert!(recording["decisions"].as_u64() > Some(500), "{account}");
+        assert_eq!(recording["aligned_by_messages"], true, "{account}");
+    }
+
+    for address in array(&account["addresses"]) {
+        assert_eq!(address["split_brain_us"], 0, "{account}");
     }
 }
 
-/// Saves what node 2 can collect, and returns the account and the data of the page.
-fn account_and_page(bed: &Testbed, which: &str) -> (Value, Value) {
-    shell(bed, 2, &format!("{STANDIN} incident save {which} --output {SHARED}/incident"));
-    let file = bed.folder(2).join("log/incident");
-    let replayed = replay(&file, &["--json", "--html", "page.html"]);
-    assert!(replayed.ok(), "{replayed:?}");
-    let page = fs::read_to_string(file.with_file_name("page.html")).unwrap();
-    let (data, _) = page.split_once("id=\"data\">").unwrap().1.split_once("</script>").unwrap();
-    (serde_json::from_str(&replayed.out).unwrap(), serde_json::from_str(data).unwrap())
+/// The last outage of the second address must begin on node 2, and last about the `measured` seconds.
+fn assert_last_outage_is_the_power_loss(bed: &Testbed, account: &Value, measured: f64) {
+    let outage = array(&account["addresses"][1]["outages"]).last().unwrap();
+    let reported = seconds_between(&outage["from_us"], &outage["to_us"]);
+    assert_unless_stalled(bed, outage["before"] == 2, &outage.to_string());
+    assert_in_time!((reported - measured).abs() < 0.2, "{measured} s: {outage}");
 }
 
+/// The secret must be neither in the saved file, nor in the events that node 0 has stored, nor in any output of `replay`.
+fn assert_secret_is_redacted(bed: &Testbed, file: &Path, page: &str) {
+    let trace = replay(file, &["--trace", "inputs"]).out;
+    assert!(trace.contains(" input datagram from "), "the trace has no inputs");
+    assert!(trace.contains(" lease-lost "), "the trace has no log events");
+    assert!(!trace.contains(SECRET));
+
+    let states = replay(file, &["--state", "n0@8s", "--state", "n1@8s"]).out;
+    assert_contains(&states, "[redacted ");
+    assert!(!states.contains(SECRET));
+
+    let saved = fs::read(file).unwrap();
+    assert!(!String::from_utf8_lossy(&saved).contains(SECRET));
+    assert!(!page.contains(SECRET));
+
+    let mut incidents = fs::read_dir(bed.folder(0).join("moves/incidents")).unwrap();
+    let stored = fs::read(incidents.next().unwrap().unwrap().path()).unwrap();
+    for recording in [saved, stored] {
+        let events = events_of(&recording);
+        assert!(events.contains("check-down"));
+        assert!(!events.contains(SECRET));
+    }
+}
+
+fn assert_scenario_has_both_faults(file: &Path) {
+    let output = replay(file, &["--into-scenario", "incident.scn"]).out;
+    let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
+
+    // Faults are inferred from gaps between heartbeats, which a stall of the lost host leaves too.
+    assert_in_time!(output.contains("it fails over the same way"), "{output}{scenario}");
+    assert_in_time!(scenario.contains("partition private n0 n2 | n1"), "{scenario}");
+    assert_in_time!(scenario.contains("power-off n2"), "{scenario}");
+}
+
+/// How `replay` must treat a bad file.
+struct Expected {
+    status: i32,
+    /// Part of its output, on either stream.
+    message: &'static str,
+    /// Whether it still replays the valid part, with identical decisions.
+    is_replayed: bool,
+}
+
+#[track_caller]
+fn assert_replay(path: &Path, arguments: &[&str], expected: Expected) {
+    let result = replay(path, arguments);
+    assert_eq!(result.status, expected.status, "{result:?}");
+    assert_contains(&format!("{}{}", result.err, result.out), expected.message);
+    assert_eq!(result.out.contains("decisions are identical"), expected.is_replayed, "{result:?}");
+}
+
+/// Damages a valid file in several ways, and replays each result from `path`.
+fn bad_files_are_replayed_as_far_as_valid(valid: &[u8], path: &Path) {
+    let truncated = &valid[..valid.len() - 13];
+    fs::write(path, truncated).unwrap();
+    assert_replay(
+        path,
+        &[],
+        Expected { status: BAD_DATA, message: "the last record is torn", is_replayed: true },
+    );
+
+    let mut flipped = valid.to_vec();
+    flipped[valid.len() / 4] ^= 4;
+    fs::write(path, flipped).unwrap();
+    let message = "in the recording of 10.77.0.1: ";
+    assert_replay(path, &[], Expected { status: BAD_DATA, message, is_replayed: true });
+
+    let other_cluster = with_header(valid, |header| header.installation += 1);
+    fs::write(path, [valid, &other_cluster].concat()).unwrap();
+    assert_replay(path, &[], Expected { status: BAD_DATA, message: "another cluster", is_replayed: true });
+
+    let other_build = with_header(valid, |header| header.sources = "0".into());
+    fs::write(path, other_build).unwrap();
+    let message = "recorded by another build";
+    assert_replay(path, &[], Expected { status: BAD_DATA, message, is_replayed: false });
+    assert_replay(path, &["--other-build"], Expected { status: 0, message, is_replayed: true });
+
+    let decisions_dropped = rewritten(valid, |record| {
+        let has_decisions = matches!(record, Record::Decisions(decisions) if decisions.len() > 12);
+        has_decisions.then_some(Record::Decisions(&[]))
+    });
+    fs::write(path, decisions_dropped).unwrap();
+    assert_replay(path, &[], Expected { status: 1, message: "a decision differs", is_replayed: false });
+
+    fs::write(path, "nodes = []").unwrap();
+    assert_replay(path, &[], Expected { status: BAD_DATA, message: "not a recording", is_replayed: false });
+}
+
+/// Saves what node 2 can collect, and returns the account and the JSON data inside the page.
+fn account_and_page_data(bed: &Testbed, selection: &str) -> (Value, Value) {
+    shell(bed, 2, &save_command(selection));
+    let (account, page) = replay_to_account_and_page(&incident_file(bed, 2));
+
+    let (_, rest) = page.split_once("id=\"data\">").unwrap();
+    let (data, _) = rest.split_once("</script>").unwrap();
+    (account, serde_json::from_str(data).unwrap())
+}
+
+/// The start of a configuration in which nodes 0, 1 and 2 are named web1, web2 and web3.
 fn named_nodes() -> String {
-    let [a, b, c] = ALL.map(|node| Network::Private.address(node));
-    format!("nodes = {{ web1 = '{a}', web2 = '{b}', web3 = '{c}' }}\n{LONG_LEASES}")
+    let [web1, web2, web3] = ALL.map(|node| Network::Private.address(node));
+    format!("nodes = {{ web1 = '{web1}', web2 = '{web2}', web3 = '{web3}' }}\n{LONG_LEASES}")
 }
 
-/// Makes an address fail over from web1 to web2, and compares every report of its downtime with a client's.
-fn compare_downtimes(name: &str, fault: fn(&mut Testbed), repair: fn(&Testbed), [title, listed]: [&str; 2]) {
-    /// The daemons count from the last heartbeat or passed check, which precedes the fault by up to an interval.
+/// A failure of web1, and the words with which it must be reported.
+struct Failure {
+    testbed_name: &'static str,
+    inject: fn(&mut Testbed),
+    /// Runs after the failover, before the recordings are collected.
+    repair: fn(&Testbed),
+    /// How the page names the failure.
+    title: &'static str,
+    /// How `incident list` names it.
+    listed: &'static str,
+}
+
+/// Makes an address fail over from web1 to web2, and compares every report of its downtime with a client's measurement.
+fn compare_downtimes(failure: &Failure) {
+    /// How many seconds more than the client the daemons may report. They count from the last heartbeat or passed check,
+    /// which precedes the fault by up to an interval.
     const EARLY: f64 = 0.7;
+    /// How many seconds less they may report.
     const LATE: f64 = 0.3;
 
-    let Some(mut bed) = hosts(name, NODES) else { return };
+    let Some(mut bed) = hosts(failure.testbed_name, NODES) else { return };
     let address = bed.addresses()[0];
     let rest = "prefer = ['web1', 'web2']\n[placement]\nreturn-home-after = '10m'\n[[check]]\nname = 'web'\n\
                 command = '[ ! -e /run/hangs ] || sleep 60'\nevery = '300ms'\ntimeout = '1500ms'\n";
@@ -231,215 +366,290 @@ fn compare_downtimes(name: &str, fault: fn(&mut Testbed), repair: fn(&Testbed), 
     wait_out_start_up(&bed, &ALL);
     served_by_any(&client, &[0], LIMIT);
 
+    // The downtime that the client measures. Injecting the fault takes time, which widens the tolerance.
     let began = Instant::now();
-    fault(&mut bed);
+    (failure.inject)(&mut bed);
     let injection = began.elapsed().as_secs_f64();
     served_by_any(&client, &[1], LIMIT);
     let measured = client.longest_gap(address, began, Instant::now()).length().as_secs_f64();
-    let last_move = || {
-        let why: Value = serde_json::from_str(&standin(&bed, 1, &format!("why {address} --json"))).unwrap();
-        why["moves"].as_array().unwrap().last().cloned().unwrap_or_default()
-    };
-    wait(LIMIT, || last_move()["to"] == 1, || last_move().to_string());
-    let why = last_move()["down_seconds"].as_f64().unwrap();
-    repair(&bed);
-    shows(|| standin(&bed, 2, "incident list"), &format!("{listed}; {address} moved to web2"));
 
-    let (account, page) = account_and_page(&bed, "");
-    let outages = account["addresses"][0]["outages"].as_array().unwrap();
-    let outage = outages.iter().rfind(|it| it["after"] == 1).unwrap();
-    let seconds = |from: &Value, to: &Value| (to.as_f64().unwrap() - from.as_f64().unwrap()) / 1e6;
-    let replayed = seconds(&outage["from_us"], &outage["to_us"]);
+    // The downtime that `standin why` reports.
+    wait(LIMIT, || last_move(&bed, address)["to"] == 1, || last_move(&bed, address).to_string());
+    let why = last_move(&bed, address)["down_seconds"].as_f64().unwrap();
+
+    // The downtime that a replay reports.
+    (failure.repair)(&bed);
+    shows(|| standin(&bed, 2, "incident list"), &format!("{}; {address} moved to web2", failure.listed));
+    let (account, page) = account_and_page_data(&bed, "");
+    let outage =
+        array(&account["addresses"][0]["outages"]).iter().rfind(|outage| outage["after"] == 1).unwrap();
+    let replayed = seconds_between(&outage["from_us"], &outage["to_us"]);
+
     let figures = format!("client {measured:.3} s, why {why} s, replay {replayed} s: {outage}");
     println!("{figures}");
-    let is_drawn = |it: &Value| it["from"] == outage["from_us"] && it["to"] == outage["to_us"];
-    assert!(page["stretches"].as_array().unwrap().iter().any(is_drawn), "{figures}: {}", page["stretches"]);
+    assert_page_shows_outage(&page, outage, failure.title, &figures);
     assert!(replayed > why - 0.002, "{figures}");
-    // A replay counts from the last heartbeat that was sent, and web2 from when it read that.
+    // A replay counts from when the last heartbeat was sent, and web2 from when it read that.
     assert_in_time!(replayed < why + 0.05, "{figures}");
-    assert_in_time!((-LATE - injection..EARLY + injection).contains(&(why - measured)), "{figures}");
+    let tolerated = (-LATE - injection)..(EARLY + injection);
+    assert_in_time!(tolerated.contains(&(why - measured)), "{figures}");
+}
+
+/// The last move of an address according to web2, or null.
+fn last_move(bed: &Testbed, address: Ipv4Addr) -> Value {
+    let why: Value = serde_json::from_str(&standin(bed, 1, &format!("why {address} --json"))).unwrap();
+    array(&why["moves"]).last().cloned().unwrap_or_default()
+}
+
+/// The page must draw an outage of the account, and name the fault `title` as its cause.
+fn assert_page_shows_outage(page: &Value, outage: &Value, title: &str, figures: &str) {
+    let stretches = &page["stretches"];
+    let is_drawn = array(stretches)
+        .iter()
+        .any(|stretch| stretch["from"] == outage["from_us"] && stretch["to"] == outage["to_us"]);
+    assert!(is_drawn, "{figures}: {stretches}");
+
+    let close_up = page["close_up"].to_string();
+    assert_contains(&close_up, "heartbeat ");
+    assert!(!close_up.contains("of node 0"), "the page has a number instead of a name: {close_up}");
+
     assert_in_time!(page["title"].as_str().unwrap().starts_with(title), "{}", page["title"]);
-    assert!(
-        page["close_up"].to_string().contains("heartbeat ")
-            && !page["close_up"].to_string().contains("of node 0")
-    );
-    let is_cause = |it: &&Value| it["text"].as_str().unwrap().eq_ignore_ascii_case(title);
-    let cause = page["faults"].as_array().unwrap().iter().rfind(is_cause).unwrap();
-    assert_in_time!(seconds(&outage["from_us"], &cause["at"]).abs() < 2.0, "{figures}: {cause}");
+    let cause = array(&page["faults"])
+        .iter()
+        .rfind(|fault| fault["text"].as_str().unwrap().eq_ignore_ascii_case(title))
+        .unwrap();
+    assert_in_time!(seconds_between(&outage["from_us"], &cause["at"]).abs() < 2.0, "{figures}: {cause}");
 }
 
 #[test]
 fn downtime_of_a_hung_service_is_the_clients() {
-    let hang = |bed: &mut Testbed| {
-        // Neither the client nor the check gets an answer.
-        shell(bed, 0, "ip rule add to 10.78.0.0/16 blackhole && : >/run/hangs");
-    };
-    compare_downtimes(
-        "toml-hung",
-        hang,
-        |_| (),
-        ["Service of check web hangs: web1", "check web failed on web1"],
-    );
+    compare_downtimes(&Failure {
+        testbed_name: "toml-hung",
+        inject: |bed| {
+            // Neither the client nor the check gets an answer.
+            shell(bed, 0, "ip rule add to 10.78.0.0/16 blackhole && : >/run/hangs");
+        },
+        repair: |_| (),
+        title: "Service of check web hangs: web1",
+        listed: "check web failed on web1",
+    });
 }
 
 #[test]
 fn downtime_of_a_pulled_cable_is_the_clients() {
-    fn plug(bed: &Testbed, is_in: bool) {
-        [Network::Private, Network::Public].into_iter().for_each(|net| bed.cable(0, net, is_in).unwrap());
-    }
-    let words = ["Cable pulled: web1", "cable pulled on web1 (no link on eth1)"];
-    compare_downtimes(
-        "toml-pulled",
-        |bed| plug(bed, false),
-        |bed| {
-            plug(bed, true);
+    compare_downtimes(&Failure {
+        testbed_name: "toml-pulled",
+        inject: |bed| {
+            bed.cable(0, Network::Private, false).unwrap();
+            bed.cable(0, Network::Public, false).unwrap();
+        },
+        repair: |bed| {
+            bed.cable(0, Network::Private, true).unwrap();
+            bed.cable(0, Network::Public, true).unwrap();
             wait_until_healthy(bed, &ALL);
         },
-        words,
-    );
+        title: "Cable pulled: web1",
+        listed: "cable pulled on web1 (no link on eth1)",
+    });
 }
 
 #[test]
 fn downtime_of_a_power_loss_is_the_clients() {
-    let words = ["Power lost or cut off: web1", "node web1 lost"];
-    compare_downtimes("toml-dark", |bed| bed.power_off(0).unwrap(), |_| (), words);
+    compare_downtimes(&Failure {
+        testbed_name: "toml-dark",
+        inject: |bed| bed.power_off(0).unwrap(),
+        repair: |_| (),
+        title: "Power lost or cut off: web1",
+        listed: "node web1 lost",
+    });
 }
 
 #[test]
 fn a_removed_address_is_not_down_and_a_removed_check_does_not_fail() {
+    /// Less than the two seconds for which each of the later configurations is active.
+    const BRIEF_MICROS: u64 = 1_900_000;
+
     let Some(bed) = hosts("toml-removed", NODES) else { return };
-    let [kept, restored, removed] = [0, 1, 2].map(|place| section(&bed.addresses()[place]));
+    let [kept, restored, removed] = [0, 1, 2].map(|index| section(&bed.addresses()[index]));
     let check = "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/sick ]'\nevery = '200ms'\n";
     write(&bed, &(named_nodes() + &kept + &restored + &removed + check));
     bed.start_all().unwrap();
     wait_until_healthy(&bed, &ALL);
     shell(&bed, 0, "touch /run/sick");
     shows(|| log(&bed, 0), "check-down");
+
+    // The first reload removes the failing check and two addresses, and the second restores one of them.
     for text in [named_nodes() + &kept, named_nodes() + &kept + &restored] {
         write(&bed, &text);
-        ALL.into_iter().for_each(|node| reload_by_signal(&bed, node));
+        for node in ALL {
+            reload_by_signal(&bed, node);
+        }
         wait_until_healthy(&bed, &ALL);
         sleep(Duration::from_secs(2));
     }
-    let (account, page) = account_and_page(&bed, "--last 5m");
+
+    let (account, page) = account_and_page_data(&bed, "--last 5m");
     assert!(account["events"].to_string().contains("check web removed: web1"), "{account}");
-    let is_brief = |it: &Value| it["to"].as_u64().unwrap() - it["from"].as_u64().unwrap() < 1_900_000;
-    assert_in_time!(page["stretches"].as_array().unwrap().iter().all(is_brief), "{}", page["stretches"]);
-    let mut addresses = account["addresses"].as_array().unwrap().iter();
-    assert_in_time!(addresses.all(|it| it["downtime_us"].as_u64().unwrap() < 1_900_000), "{account}");
+    for stretch in array(&page["stretches"]) {
+        let length = stretch["to"].as_u64().unwrap() - stretch["from"].as_u64().unwrap();
+        assert_in_time!(length < BRIEF_MICROS, "{}", page["stretches"]);
+    }
+    for address in array(&account["addresses"]) {
+        assert_in_time!(address["downtime_us"].as_u64().unwrap() < BRIEF_MICROS, "{account}");
+    }
+}
+
+/// Starts the only node, and waits until it serves.
+fn start_and_serve(bed: &Testbed, client: &Client) {
+    bed.start(0).unwrap();
+    shows(|| standin(bed, 0, "status"), "Cluster healthy");
+    served_by_any(client, &[0], LIMIT);
+}
+
+/// Kills the only node's daemon, and waits until its address is gone.
+fn crash(bed: &Testbed) {
+    bed.kill(0).unwrap();
+    wait(LIMIT, || !bed.runs(0).unwrap() && bed.addresses_on(0).unwrap().is_empty(), String::new);
+}
+
+/// Sends node 0 so many requests that their records exceed a ring of 256 KiB.
+fn overflow_the_ring(bed: &Testbed) {
+    let script = r#"
+import json, socket
+control = socket.socket(socket.AF_UNIX)
+control.connect("/run/standin/control.socket")
+stream = control.makefile("rw")
+request = {"version": 1, "command": "connections", "address": "10.78.1.1"}
+for _ in range(3000):
+    print(json.dumps(request, separators=(",", ":")), file=stream, flush=True)
+    stream.readline()
+"#;
+    shell(bed, 0, &format!("python3 -c '{script}'"));
 }
 
 #[test]
 fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_recording() {
     let Some(bed) = hosts("toml-crash", 1) else { return };
-    let text = nodes_line(&[0]) + &section(&bed.addresses()[0]);
-    write(&bed, &(text.clone() + "[recorder]\nring-size = '256KiB'\n"));
-    let (file, client) =
-        (bed.folder(0).join("log/incident"), Client::asking(&bed, &bed.addresses()[..1]).unwrap());
-    let start = || {
-        bed.start(0).unwrap();
-        shows(|| standin(&bed, 0, "status"), "Cluster healthy");
-        served_by_any(&client, &[0], LIMIT);
-    };
-    let crash = || {
-        bed.kill(0).unwrap();
-        wait(LIMIT, || !bed.runs(0).unwrap() && bed.addresses_on(0).unwrap().is_empty(), String::new);
-    };
-    start();
-    // The records of these requests are more than the ring holds.
-    let requests = "import socket; s = socket.socket(socket.AF_UNIX); s.connect('/run/standin/control.socket'); f = s.makefile('rw')\n\
-                    for _ in range(3000): f.write('{\\\"version\\\":1,\\\"command\\\":\\\"connections\\\",\\\"address\\\":\\\"10.78.1.1\\\"}\\n'); f.flush(); f.readline()";
-    shell(&bed, 0, &format!("python3 -c \"{requests}\""));
+    let config = nodes_line(&[0]) + &section(&bed.addresses()[0]);
+    write(&bed, &format!("{config}[recorder]\nring-size = '256KiB'\n"));
+    let file = incident_file(&bed, 0);
+    let client = Client::asking(&bed, &bed.addresses()[..1]).unwrap();
+    start_and_serve(&bed, &client);
+
+    // Nothing is stored without an incident, even when the ring wraps.
+    overflow_the_ring(&bed);
     assert_eq!(standin(&bed, 0, "incident list"), "No incident has been recorded.\n");
     assert_eq!(shell(&bed, 0, "ls /var/lib/standin/incidents 2>/dev/null || true"), "");
 
-    crash();
-    assert!(standin(&bed, 0, "incident list").contains("daemon crashed on this host"));
-    start();
+    // A crash is listed at once, and the next start stores it.
+    crash(&bed);
+    assert_contains(&standin(&bed, 0, "incident list"), "daemon crashed on this host");
+    start_and_serve(&bed, &client);
     shows(|| log(&bed, 0), "-crash.rec");
     assert!(parts(&save(&bed, 0)).any(|part| part.crashed && part.first > 0), "the ring has not wrapped");
-    let replayed = replay(&file, &[]);
-    assert!(replayed.ok() && replayed.out.contains("daemon killed or crashed: 10.77.0.1"), "{replayed:?}");
+    assert_contains(&replay_ok(&file, &[]), "daemon killed or crashed: 10.77.0.1");
 
-    crash();
+    // With a full disk the node still serves, and a crash can still be saved.
+    crash(&bed);
     shell(&bed, 0, "mount -t tmpfs -o size=4k full /var/lib/standin/incidents");
-    start();
+    start_and_serve(&bed, &client);
     shows(|| log(&bed, 0), "WARN incident-not-saved /var/lib/standin/incidents: the disk is full");
-    assert!(parts(&save(&bed, 0)).any(|part| part.crashed) && replay(&file, &[]).ok());
+    assert!(parts(&save(&bed, 0)).any(|part| part.crashed));
+    replay_ok(&file, &[]);
 
+    // Without room for the ring, the daemon records in memory.
     bed.stop(0).unwrap();
     shell(&bed, 0, "mount -t tmpfs -o size=128k small /run/standin");
-    start();
+    start_and_serve(&bed, &client);
     shows(|| log(&bed, 0), "WARN recorder-in-memory");
-    shell(&bed, 0, &format!("{STANDIN} incident save --last 1m --output {SHARED}/incident"));
-    assert!(replay(&file, &[]).ok());
+    shell(&bed, 0, &save_command("--last 1m"));
+    replay_ok(&file, &[]);
 
-    write(&bed, &(text + "[recorder]\nenabled = false\n"));
+    // A reload can switch the recorder off.
+    write(&bed, &format!("{config}[recorder]\nenabled = false\n"));
     shell(&bed, 0, &format!("{STANDIN} reload"));
-    assert!(standin(&bed, 0, "incident list").contains("it is not recording"));
+    assert_contains(&standin(&bed, 0, "incident list"), "it is not recording");
+}
+
+/// Configures `count` addresses. Only one of the three nodes exists, so it has no majority and adds none of them.
+fn configure_addresses(bed: &Testbed, count: usize) {
+    let mut text = nodes_line(&ALL);
+    for index in 0..count {
+        let address = Ipv4Addr::from([10, 78, 1 + (index / 250) as u8, 1 + (index % 250) as u8]);
+        text += &section(&address);
+    }
+    write(bed, &text);
+}
+
+/// Node 0 must have a ring of this size, with a recording that can be saved and replayed.
+fn assert_ring(bed: &Testbed, mebibytes: u64) {
+    shows(|| standin(bed, 0, "status --json"), "this_node");
+    let size = shell(bed, 0, "stat -c %s /run/standin/recording");
+    assert_eq!(size.trim(), (mebibytes << 20).to_string());
+
+    // A new ring may still be empty, so the test saves until the file has a recording.
+    let file = incident_file(bed, 0);
+    let command = save_command("--last 1m");
+    shell(bed, 0, &format!("rm -f {SHARED}/incident"));
+    wait(
+        LIMIT,
+        || {
+            bed.shell(0, &command).unwrap();
+            parts(&fs::read(&file).unwrap_or_default()).next().is_some()
+        },
+        || format!("{:?}", bed.shell(0, &command).unwrap()),
+    );
+
+    assert_contains(&replay_ok(&file, &[]), "identical");
 }
 
 #[test]
 fn the_default_ring_follows_the_number_of_addresses_at_a_reload_and_a_start() {
     let Some(bed) = hosts("toml-ring", 1) else { return };
-    let configure = |count: usize| {
-        let sections =
-            (0..count).map(|at| section(&[10, 78, 1 + (at / 250) as u8, 1 + (at % 250) as u8].into()));
-        // Without its peers the node adds none of them.
-        write(&bed, &(nodes_line(&ALL) + &sections.collect::<String>()));
-    };
-    let expect_ring = |mebibytes: u64| {
-        shows(|| standin(&bed, 0, "status --json"), "this_node");
-        assert_eq!(shell(&bed, 0, "stat -c %s /run/standin/recording").trim(), (mebibytes << 20).to_string());
-        let save = || {
-            bed.shell(0, &format!("{STANDIN} incident save --last 1m --output {SHARED}/incident")).unwrap()
-        };
-        let saved = || fs::read(bed.folder(0).join("log/incident")).unwrap_or_default();
-        shell(&bed, 0, &format!("rm -f {SHARED}/incident"));
-        let has_recording = || {
-            save();
-            parts(&saved()).next().is_some()
-        };
-        wait(LIMIT, has_recording, || format!("{:?}", save()));
-        let replayed = replay(&bed.folder(0).join("log/incident"), &[]);
-        assert!(replayed.ok() && replayed.out.contains("identical"), "{replayed:?}");
-    };
-    configure(1);
+    configure_addresses(&bed, 1);
     bed.start(0).unwrap();
-    expect_ring(3);
+    assert_ring(&bed, 3);
+
+    // A reload grows the ring, but does not shrink it.
     for count in [5_000, 1_000] {
-        configure(count);
+        configure_addresses(&bed, count);
         shell(&bed, 0, &format!("{STANDIN} reload"));
-        expect_ring(8);
+        assert_ring(&bed, 8);
     }
+
+    // A restart does.
     bed.stop(0).unwrap();
     bed.start(0).unwrap();
-    expect_ring(4);
+    assert_ring(&bed, 4);
     assert!(!log(&bed, 0).contains("recorder-stopped"), "{}", log(&bed, 0));
+}
+
+/// The incident in the state directory of 0.3.0 must be listed, saved, replayed and explained.
+fn assert_old_incident_is_usable(bed: &Testbed) {
+    assert_contains(&standin(bed, 0, "incident list"), "node 10.89.0.3 lost; failover from a lost node");
+
+    shell(bed, 0, &save_command("20261229T040026Z"));
+    let replayed = replay(&incident_file(bed, 0), &["--other-build"]);
+    let outage = "10.89.1.12: 1.020 s at 5.105, moved from 10.89.0.3 to 10.89.0.1";
+    assert!(replayed.out.contains(outage), "{replayed:?}");
+
+    assert_contains(&standin(bed, 0, "why 10.89.1.12"), "node 10.89.0.3 was lost");
 }
 
 #[test]
 fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told() {
     let Some(bed) = hosts("toml-old-state", 1) else { return };
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/incidents/231268b9");
-    let copied =
-        Command::new("cp").arg("-r").arg(sample.join("state/.")).arg(bed.folder(0).join("moves")).status();
+    let state_directory = bed.folder(0).join("moves");
+    let copied = Command::new("cp").arg("-r").arg(sample.join("state/.")).arg(state_directory).status();
     assert!(copied.unwrap().success());
     write(&bed, &fs::read_to_string(sample.join("standin.toml")).unwrap());
-    let check = || {
-        let list = standin(&bed, 0, "incident list");
-        assert!(list.contains("node 10.89.0.3 lost; failover from a lost node"), "{list}");
-        shell(&bed, 0, &format!("{STANDIN} incident save 20261229T040026Z --output {SHARED}/incident"));
-        let told = replay(&bed.folder(0).join("log/incident"), &["--other-build"]);
-        assert!(
-            told.out.contains("10.89.1.12: 1.020 s at 5.105, moved from 10.89.0.3 to 10.89.0.1"),
-            "{told:?}"
-        );
-        assert!(standin(&bed, 0, "why 10.89.1.12").contains("node 10.89.0.3 was lost"));
-    };
-    check();
+
+    // Without a daemon, the command reads the files itself.
+    assert_old_incident_is_usable(&bed);
+
     shell(&bed, 0, "ip address add 10.89.0.1/24 dev eth0");
     bed.start(0).unwrap();
     wait(LIMIT, || standin(&bed, 0, "status").contains("10.89.0.3"), || log(&bed, 0));
-    check();
+    assert_old_incident_is_usable(&bed);
 }
