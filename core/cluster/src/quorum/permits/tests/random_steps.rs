@@ -1,8 +1,19 @@
-//! The real rule under the steps of `tests/proof`, drawn at random, and a sole voter that gets more voters.
+//! Runs the real [`Reservations`] and [`Permits`] through random steps, and checks that no address has two holders.
+//!
+//! The steps are those of the models in `tests/proof`. There is no leader: any node may request any address at any time.
+//! Messages are lost, delayed and repeated, daemons restart, clocks drift, and the voters may change. Beyond the proofs, a
+//! sole voter serves without permits and then gets more voters.
+//!
+//! Chances are in millionths.
 
 use standin_base::rng::Rng;
 
 use super::*;
+
+/// The addresses for which the nodes compete.
+const ADDRESSES: [u8; 2] = [100, 101];
+/// The length of a run.
+const STEPS: usize = 3_000;
 
 /// Whether the voters change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,11 +21,11 @@ enum Changes {
     Never,
     /// One at a time, once the previous list is settled.
     AfterTheWait,
-    /// The same without the leader's wait, which is not safe.
+    /// One at a time, but without the leader's wait, which is not safe.
     AtOnce,
 }
 
-/// A committed list.
+/// A committed node list.
 #[derive(Clone)]
 struct List {
     version: u64,
@@ -26,29 +37,51 @@ enum Message {
     Heartbeat(Sent),
     Grant {
         voter: u8,
-        of: Sent,
+        heartbeat: Sent,
         refused: Addresses,
     },
-    DeathNotice(u8, u64),
-    /// Nothing but the list that comes with each message.
+    DeathNotice {
+        node: u8,
+        incarnation: u64,
+    },
+    /// Announces a new list, and has no content of its own.
     Committed,
 }
 
+/// A message in the network.
+#[derive(Clone)]
+struct Packet {
+    to: u8,
+    /// The sender's list.
+    list: List,
+    message: Message,
+}
+
+/// The addresses that a dead daemon has left in the kernel.
+struct Leftover {
+    addresses: Addresses,
+    /// The deadline of that daemon's fence.
+    deadline: Instant,
+}
+
+/// A host, with its current daemon.
 struct Node {
     /// Its clock's rate, in percent.
     rate: u64,
+    /// The daemon's last heartbeat.
     last: Sent,
+    /// The end of its start-up silence.
     silent_until: Instant,
     reservations: Reservations,
     permits: Permits,
     /// What its daemon has added to the kernel.
     added: Addresses,
-    /// What earlier daemons have left there, and the deadline of their fence.
-    left: Vec<(Addresses, Instant)>,
-    /// It survives a restart, as the proof assumes.
+    leftovers: Vec<Leftover>,
+    /// Its node list, which survives a restart, as the proof assumes.
     list: List,
-    /// The voters that have granted a heartbeat under that list, and since when they are a majority.
+    /// The voters that have granted a heartbeat under that list.
     renewed_by: Addresses,
+    /// Since when they are a majority.
     active_since: Option<Instant>,
     /// The end of a sole voter's lease.
     lease_end: Instant,
@@ -67,7 +100,7 @@ impl Node {
             reservations: Reservations::default(),
             permits,
             added: Addresses::new(),
-            left: Vec::new(),
+            leftovers: Vec::new(),
             list,
             renewed_by: Addresses::new(),
             active_since: None,
@@ -76,6 +109,7 @@ impl Node {
         }
     }
 
+    /// What its clock shows at a true time.
     const fn clock(&self, time: Instant) -> Instant {
         Instant(time.0 * self.rate / 100)
     }
@@ -84,29 +118,51 @@ impl Node {
         self.list.voters.len() > 1
     }
 
+    /// The deadline of its daemon's fence.
     const fn deadline(&self) -> Instant {
         if self.needs_permits() { self.permits.deadline() } else { self.lease_end }
     }
 
-    /// How many of its daemons answer for an address.
+    /// How many of its daemons answer for an address at a true time. Their fences close as late as they may.
     fn holders(&self, time: Instant, address: IpAddr) -> usize {
-        let all = self.left.iter().map(|(added, end)| (added, *end)).chain([(&self.added, self.deadline())]);
-        all.filter(|(added, end)| added.contains(&address) && self.clock(time).since(*end) < FENCE).count()
+        let now = self.clock(time);
+        let current = self.added.contains(&address) && now.since(self.deadline()) < FENCE;
+        let earlier = self
+            .leftovers
+            .iter()
+            .filter(|leftover| leftover.addresses.contains(&address) && now.since(leftover.deadline) < FENCE);
+        usize::from(current) + earlier.count()
     }
 
-    fn send(&mut self, now: Instant, rng: &mut Rng) -> Option<Message> {
+    /// Replaces `last` with a random next heartbeat.
+    fn draw_heartbeat(&mut self, rng: &mut Rng) {
         if rng.chance(200_000) {
-            let kinds = [100, 101].map(|address| (address, rng.below(4)));
-            let list = |kind| kinds.iter().filter(|it| it.1 == kind).map(|it| host(it.0)).collect();
-            self.last.lists = Lists { holds: list(0), leaving: list(1), ..Lists::default() };
+            self.last.lists = Lists::default();
+            for address in ADDRESSES.map(host) {
+                match rng.below(4) {
+                    0 => _ = self.last.lists.holds.insert(address),
+                    1 => _ = self.last.lists.leaving.insert(address),
+                    _ => {}
+                }
+            }
         }
-        self.last.incarnation += u64::from(rng.chance(50_000));
+        if rng.chance(50_000) {
+            self.last.incarnation += 1;
+        }
         self.last.number += 1;
         self.last.leaving_is_open = rng.chance(300_000);
         self.last.length = if rng.chance(300_000) { FENCE.times(3) } else { LONGEST };
+    }
+
+    /// Sends a random heartbeat. Returns it if it goes to the network.
+    fn send(&mut self, now: Instant, rng: &mut Rng) -> Option<Message> {
+        self.draw_heartbeat(rng);
+
+        // The rule demands that an address is silent before a heartbeat omits it.
         let named = self.last.heartbeat().named();
         self.added.retain(|address| named.contains(address));
         self.permits.send(now, &self.last.heartbeat(), FENCE);
+
         if self.needs_permits() {
             return Some(Message::Heartbeat(self.last.clone()));
         }
@@ -124,32 +180,40 @@ impl Node {
         self.lease_end = now + Duration(self.last.length.0 - FENCE.0);
     }
 
-    fn receive(&mut self, now: Instant, list: &List, message: &Message, denies: bool) -> Option<Message> {
-        if list.version > self.list.version && !denies {
-            self.activate(list.clone());
+    /// Handles a packet, and returns the reply. A node that `denies` neither adopts a list nor grants a heartbeat.
+    fn receive(&mut self, now: Instant, packet: Packet, denies: bool) -> Option<Message> {
+        if packet.list.version > self.list.version && !denies {
+            self.activate(packet.list.clone());
         }
-        match message {
-            _ if list.version != self.list.version => {}
-            Message::Heartbeat(of) if denies || now < self.silent_until => {
-                self.reservations.release(now, &of.heartbeat());
+        if packet.list.version != self.list.version {
+            return None;
+        }
+
+        match packet.message {
+            Message::Heartbeat(sent) if denies || now < self.silent_until => {
+                self.reservations.release(now, &sent.heartbeat());
             }
-            Message::Heartbeat(of) => {
-                let refused = self.reservations.reserve(now, &of.heartbeat());
-                return Some(Message::Grant { voter: self.last.node, of: of.clone(), refused });
+            Message::Heartbeat(sent) => {
+                let refused = self.reservations.reserve(now, &sent.heartbeat());
+                return Some(Message::Grant { voter: self.last.node, heartbeat: sent, refused });
             }
-            Message::Grant { voter, of, refused } if of.incarnation == self.last.incarnation => {
-                self.granted(now, *voter, of.number, refused.clone());
+            Message::Grant { voter, heartbeat, refused } => {
+                if heartbeat.incarnation == self.last.incarnation {
+                    self.granted(now, voter, heartbeat.number, refused);
+                }
             }
-            Message::Grant { .. } | Message::Committed => {}
-            Message::DeathNotice(node, incarnation) => {
-                self.reservations.death_notice(host(*node), *incarnation);
+            Message::DeathNotice { node, incarnation } => {
+                self.reservations.death_notice(host(node), incarnation);
             }
+            Message::Committed => {}
         }
         None
     }
 
+    /// Records a grant, and whether a majority of the list has now renewed this node's lease.
     fn granted(&mut self, now: Instant, voter: u8, number: u64, refused: Addresses) {
         self.permits.granted(host(voter), number, refused);
+
         if self.list.voters.contains(&host(voter)) {
             self.renewed_by.insert(host(voter));
         }
@@ -158,23 +222,35 @@ impl Node {
         }
     }
 
+    /// Replaces the daemon. A guard removes the old one's addresses and sends the returned death notice. Without a guard,
+    /// they answer until the fence closes.
     fn restart(&mut self, now: Instant, has_guard: bool) -> Option<Message> {
-        let notice = Message::DeathNotice(self.last.node, self.last.incarnation);
-        let old = core::mem::replace(self, Self::new(self.last.node, self.rate, self.list.clone()));
+        let new = Self::new(self.last.node, self.rate, self.list.clone());
+        let old = core::mem::replace(self, new);
         let deadline = old.deadline();
-        self.left = old.left;
-        self.left.extend((!has_guard).then_some((old.added, deadline)));
+        let notice = Message::DeathNotice { node: old.last.node, incarnation: old.last.incarnation };
+
+        self.leftovers = old.leftovers;
         self.last = Sent { incarnation: old.last.incarnation + 1_000_000, number: 0, ..old.last };
         self.silent_until = now + with_drift(LONGEST);
-        has_guard.then_some(notice)
+
+        if has_guard {
+            return Some(notice);
+        }
+        self.leftovers.push(Leftover { addresses: old.added, deadline });
+        None
     }
 
+    /// Switches to a later list.
     fn activate(&mut self, list: List) {
         if !self.needs_permits() {
             self.permits.carry_over(self.added.clone(), self.lease_end);
         }
         self.permits.set_voters(list.voters.clone());
-        (self.list, self.renewed_by, self.active_since) = (list, Addresses::new(), None);
+
+        self.list = list;
+        self.renewed_by = Addresses::new();
+        self.active_since = None;
     }
 
     /// Whether this node could commit the next list, if it were the leader.
@@ -186,20 +262,26 @@ impl Node {
         })
     }
 
-    /// Its list with one voter more or less. Two remain: only the leader's rules separate a new sole voter from
-    /// earlier holders. A sole voter waits until it has something to carry over.
+    /// Its list with `voter` added or removed, if that change is allowed.
     fn next_list(&self, voter: IpAddr) -> Option<List> {
-        let mut voters = self.list.voters.clone();
-        match voters.iter().position(|one| *one == voter) {
-            Some(at) => _ = voters.remove(at),
-            None => voters.push(voter),
+        // A sole voter waits until it has something to carry over.
+        if !self.needs_permits() && self.added.is_empty() {
+            return None;
         }
-        (voters.len() > 1 && (self.needs_permits() || !self.added.is_empty()))
-            .then_some(List { version: self.list.version + 1, voters })
+
+        let mut voters = self.list.voters.clone();
+        if voters.contains(&voter) {
+            voters.retain(|other| *other != voter);
+        } else {
+            voters.push(voter);
+        }
+
+        // Two voters remain, because only the leader's rules separate a new sole voter from earlier holders.
+        (voters.len() > 1).then_some(List { version: self.list.version + 1, voters })
     }
 }
 
-/// What has happened in some runs.
+/// What has happened in some runs. It shows that they do not pass merely because nothing is served.
 #[derive(Debug, Default)]
 struct Counts {
     acquired: usize,
@@ -207,79 +289,178 @@ struct Counts {
     carried_over: usize,
 }
 
-/// Fails if an address has two holders.
-fn run(seed: u64, changes: Changes, counts: &mut Counts) -> Result<(), (u64, usize, IpAddr)> {
-    let rng = &mut Rng::new(seed, 0);
-    let is_fixed = changes == Changes::Never;
-    let voters = if is_fixed { rng.between(2, 5) } else { rng.between(1, 3) } as u8;
-    // At least one has no vote.
-    let hosts = if is_fixed { voters + 1 } else { 5 };
-    let first = List { version: 0, voters: (0..voters).map(host).collect() };
-    let mut nodes: Vec<Node> =
-        (0..hosts).map(|node| Node::new(node, rng.between(99, 101), first.clone())).collect();
-    let (mut time, mut latest, mut network) = (at(1_000), 0, Vec::<(u8, List, Message)>::new());
-    for step in 0..3_000 {
-        time += Duration(rng.below(3_000));
-        let mut who = rng.below(nodes.len() as u64) as u8;
-        // Mostly the newest message arrives. Any other may arrive late, or again.
-        let arrival = match rng.below(10) {
+/// Where a run has found two holders.
+#[derive(Debug)]
+#[expect(dead_code, reason = "a failing test prints the fields")]
+struct SplitBrain {
+    seed: u64,
+    step: usize,
+    address: IpAddr,
+}
+
+/// The state of one run.
+struct World {
+    rng: Rng,
+    changes: Changes,
+    nodes: Vec<Node>,
+    /// The packets in flight, the newest last.
+    network: Vec<Packet>,
+    /// The true time, which no node knows.
+    time: Instant,
+    /// The version of the last list that any node has committed.
+    latest_version: u64,
+}
+
+impl World {
+    fn new(seed: u64, changes: Changes) -> Self {
+        let mut rng = Rng::new(seed, 0);
+        let is_fixed = changes == Changes::Never;
+        let voters = if is_fixed { rng.between(2, 5) as u8 } else { rng.between(1, 3) as u8 };
+        let first_list = List { version: 0, voters: (0..voters).map(host).collect() };
+
+        // At least one host has no vote.
+        let hosts = if is_fixed { voters + 1 } else { 5 };
+        let nodes =
+            (0..hosts).map(|node| Node::new(node, rng.between(99, 101), first_list.clone())).collect();
+
+        Self { rng, changes, nodes, network: Vec::new(), time: at(1_000), latest_version: 0 }
+    }
+
+    fn hosts(&self) -> u8 {
+        self.nodes.len() as u8
+    }
+
+    /// Lets some time pass, and one node act.
+    fn step(&mut self, counts: &mut Counts) {
+        self.time += Duration(self.rng.below(3_000));
+
+        let random_node = self.rng.below(self.hosts().into()) as u8;
+        let arrival = self.draw_arrival();
+        let actor = usize::from(arrival.as_ref().map_or(random_node, |packet| packet.to));
+
+        if let Some(message) = self.act(actor, arrival) {
+            self.transmit(actor, &message);
+        }
+        self.try_to_commit(actor, counts);
+        self.try_to_acquire(actor, counts);
+    }
+
+    /// Draws the packet that arrives in this step, if any.
+    fn draw_arrival(&mut self) -> Option<Packet> {
+        let in_flight = self.network.len();
+        match self.rng.below(10) {
             0 => None,
-            1 => rng.index(network.len().min(40)).map(|age| network[network.len() - 1 - age].clone()),
-            _ => rng.index(network.len().min(3)).map(|age| network.remove(network.len() - 1 - age)),
-        };
-        who = arrival.as_ref().map_or(who, |(to, ..)| *to);
-        let node = &mut nodes[usize::from(who)];
-        let now = node.clock(time);
-        // An idle network leaves every step to the nodes, so a sole voter would restart before its silence ends.
-        let restarts = if node.needs_permits() { 15_000 } else { 2_000 };
-        let sent = match arrival {
-            Some((_, list, message)) => node.receive(now, &list, &message, rng.chance(100_000)),
-            None if rng.chance(restarts) => node.restart(now, rng.chance(500_000)),
-            None if now < node.stalled_until => None,
-            None => node.send(now, rng),
-        };
-        match &sent {
-            Some(grant @ Message::Grant { of, .. }) => {
-                network.push((of.node, node.list.clone(), grant.clone()));
+            // An older packet arrives late, and may arrive again.
+            1 => {
+                let age = self.rng.index(in_flight.min(40))?;
+                Some(self.network[in_flight - 1 - age].clone())
             }
-            Some(message) => {
-                let reached = (0..hosts).filter(|_| rng.chance(850_000));
-                network.extend(reached.map(|to| (to, node.list.clone(), message.clone())));
-            }
-            None => {}
-        }
-        if node.list.version == latest
-            && node.is_settled(now, changes)
-            && let Some(list) = node.next_list(host(rng.below(hosts.into()) as u8))
-        {
-            counts.carried_over += usize::from(!node.needs_permits());
-            latest = list.version;
-            network.extend((0..hosts).map(|to| (to, list.clone(), Message::Committed)));
-            node.activate(list);
-            // Its addresses then depend on the deadline that they had under the previous list.
-            if rng.chance(500_000) {
-                node.stalled_until = now + LONGEST.times(2);
-            }
-        }
-        if node.needs_permits() {
-            let address = host(100 + rng.below(2) as u8);
-            counts.acquired += usize::from(node.permits.open(now, &[address]) && node.added.insert(address));
-            node.permits.extend(now + Duration(rng.below(LONGEST.0)));
-        }
-        for address in [100, 101].map(host) {
-            if nodes.iter().map(|node| node.holders(time, address)).sum::<usize>() > 1 {
-                return Err((seed, step, address));
+            // Usually one of the newest arrives.
+            _ => {
+                let age = self.rng.index(in_flight.min(3))?;
+                Some(self.network.remove(in_flight - 1 - age))
             }
         }
     }
-    counts.committed += latest;
-    Ok(())
+
+    /// Has a node receive a packet, or else restart or send a heartbeat. Returns what it sends.
+    fn act(&mut self, actor: usize, arrival: Option<Packet>) -> Option<Message> {
+        let node = &mut self.nodes[actor];
+        let now = node.clock(self.time);
+        if let Some(packet) = arrival {
+            let denies = self.rng.chance(100_000);
+            return node.receive(now, packet, denies);
+        }
+
+        // An idle network leaves every step to the nodes, so a sole voter would restart before its silence ends.
+        let restart_chance = if node.needs_permits() { 15_000 } else { 2_000 };
+        if self.rng.chance(restart_chance) {
+            let has_guard = self.rng.chance(500_000);
+            return node.restart(now, has_guard);
+        }
+
+        if now < node.stalled_until { None } else { node.send(now, &mut self.rng) }
+    }
+
+    /// Sends a grant to the node that has requested it, and anything else to all nodes, with some loss.
+    fn transmit(&mut self, sender: usize, message: &Message) {
+        let list = &self.nodes[sender].list;
+        if let Message::Grant { heartbeat, .. } = message {
+            self.network.push(Packet { to: heartbeat.node, list: list.clone(), message: message.clone() });
+            return;
+        }
+
+        for to in 0..self.hosts() {
+            if self.rng.chance(850_000) {
+                self.network.push(Packet { to, list: list.clone(), message: message.clone() });
+            }
+        }
+    }
+
+    /// Has a node commit a change of one voter, if it could do so as the leader.
+    fn try_to_commit(&mut self, actor: usize, counts: &mut Counts) {
+        let hosts = self.hosts();
+        let node = &mut self.nodes[actor];
+        let now = node.clock(self.time);
+        if node.list.version != self.latest_version || !node.is_settled(now, self.changes) {
+            return;
+        }
+        let voter = host(self.rng.below(hosts.into()) as u8);
+        let Some(list) = node.next_list(voter) else { return };
+
+        counts.committed += 1;
+        if !node.needs_permits() {
+            counts.carried_over += 1;
+        }
+
+        self.latest_version = list.version;
+        for to in 0..hosts {
+            self.network.push(Packet { to, list: list.clone(), message: Message::Committed });
+        }
+        node.activate(list);
+
+        // If it stalls now, its addresses depend on the deadline that they had under the previous list.
+        if self.rng.chance(500_000) {
+            node.stalled_until = now + LONGEST.times(2);
+        }
+    }
+
+    /// Has a node add a random address if it has a permit, and extend its fence's deadline.
+    fn try_to_acquire(&mut self, actor: usize, counts: &mut Counts) {
+        let node = &mut self.nodes[actor];
+        let now = node.clock(self.time);
+        if !node.needs_permits() {
+            return;
+        }
+
+        let address = host(ADDRESSES[self.rng.below(2) as usize]);
+        if node.permits.open(now, &[address]) && !node.added.contains(&address) {
+            node.added.insert(address);
+            counts.acquired += 1;
+        }
+        node.permits.extend(now + Duration(self.rng.below(LONGEST.0)));
+    }
+
+    /// How many daemons answer for an address.
+    fn holders(&self, address: IpAddr) -> usize {
+        self.nodes.iter().map(|node| node.holders(self.time, address)).sum()
+    }
 }
 
-/// Stops at the first split brain, and returns its seed, step and address.
-fn search(seeds: u64, changes: Changes) -> Result<Counts, (u64, usize, IpAddr)> {
+/// Makes one run for each seed, and stops at the first split brain.
+fn search(seeds: u64, changes: Changes) -> Result<Counts, SplitBrain> {
     let mut counts = Counts::default();
-    (0..seeds).try_for_each(|seed| run(seed, changes, &mut counts))?;
+    for seed in 0..seeds {
+        let mut world = World::new(seed, changes);
+        for step in 0..STEPS {
+            world.step(&mut counts);
+            for address in ADDRESSES.map(host) {
+                if world.holders(address) > 1 {
+                    return Err(SplitBrain { seed, step, address });
+                }
+            }
+        }
+    }
     Ok(counts)
 }
 
@@ -292,7 +473,9 @@ fn arbitrary_requests_delays_duplicates_and_restarts_leave_one_holder() {
 #[test]
 fn changes_of_one_voter_at_a_time_leave_one_holder() {
     let counts = search(50, Changes::AfterTheWait).expect("one holder");
-    assert!(counts.acquired > 250 && counts.committed > 150 && counts.carried_over > 5, "{counts:?}");
+    assert!(counts.acquired > 250, "{counts:?}");
+    assert!(counts.committed > 150, "{counts:?}");
+    assert!(counts.carried_over > 5, "{counts:?}");
 }
 
 #[test]
