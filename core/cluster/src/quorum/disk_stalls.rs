@@ -1,4 +1,4 @@
-//! A disk that does not answer. The node goes on without it, and reports what waits.
+//! Reports a disk that does not finish writing the node list. The node keeps running meanwhile, so this is only for the log.
 
 use standin_base::time::{Duration, Instant};
 
@@ -8,11 +8,11 @@ use crate::context::Context;
 /// How long a file may take to be read or written before its disk counts as stalled.
 pub(crate) const DISK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Watches the write of the node list. It is never cancelled: it could still end after the next one.
+/// Watches the write of the node list. A slow write is never cancelled, because it could still finish after the next one.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct WriteWatch {
-    /// When the running write is to be reported, until it has been.
+    /// When the running write counts as stalled. None if there is no write, or it has been reported.
     deadline: Option<Instant>,
 }
 
@@ -25,8 +25,10 @@ impl WriteWatch {
         self.deadline = None;
     }
 
+    /// Logs a stalled write, once.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
-        if self.deadline.take_if(|deadline| cx.now >= *deadline).is_some() {
+        if self.deadline.is_some_and(|deadline| cx.now >= deadline) {
+            self.deadline = None;
             cx.notice(Notice::DiskStalled { since: DISK_TIMEOUT });
         }
     }

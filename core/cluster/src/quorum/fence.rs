@@ -1,4 +1,8 @@
-//! What follows when the packet fence fails or recovers.
+//! Switches between two fences when the packet fence fails or recovers.
+//!
+//! A *fence* silences this host's addresses when its lease ends, even if the daemon hangs. The *packet fence* drops their
+//! packets in the kernel. The *guard* is a separate process that removes them, which takes longer. Heartbeats must request
+//! grants that cover the delay of the fence in use, so a change of fence is also a change of timing.
 
 use standin_base::time::Duration;
 use standin_leases::Plant;
@@ -30,29 +34,31 @@ impl Pace {
         if !settings.wants_packet_fence() || settings.plants.has(Plant::FailedFenceIsTrusted) {
             return Changed::NOTHING;
         }
+
         let fence = if host.fence_failure.is_some() { Fence::Guard } else { Fence::Packets };
-        if fence != self.fence {
-            self.fence = fence;
-            cx.notice(Notice::FenceChosen {
-                fence,
-                packets_failed: host.fence_failure.clone(),
-                required: true,
-            });
-            return self.follow_timing(cx, settings, peers, quorum);
+        if fence == self.fence {
+            return Changed::NOTHING;
         }
-        Changed::NOTHING
+
+        self.fence = fence;
+        cx.notice(Notice::FenceChosen { fence, packets_failed: host.fence_failure.clone(), required: true });
+        self.follow_timing(cx, settings, peers, quorum)
     }
 
-    /// Why the guard is used in place of the packet fence.
+    /// Why the guard is used in place of the packet fence, if it is.
     pub(crate) fn fallback_reason<'a>(&self, host: &'a HostFacts, settings: &Settings) -> Option<&'a str> {
-        host.fence_failure.as_deref().filter(|_| settings.wants_packet_fence() && self.fence == Fence::Guard)
+        let has_fallen_back = self.fence == Fence::Guard && settings.wants_packet_fence();
+        if has_fallen_back { host.fence_failure.as_deref() } else { None }
     }
 
-    /// Lets the leases keep addresses during a lapse while the packet fence can be relied on to silence them.
+    /// Decides whether addresses stay on the host for a while after a lease ends. Their connections then survive if the
+    /// leader assigns them to this node again.
     pub(crate) fn follow_keeping(&self, is_stopping: bool, host: &HostFacts, quorum: &mut Quorum) {
+        // Only a working packet fence silences an address that is still on the host.
         let is_fenced = self.fence == Fence::Packets && host.fence_failure.is_none();
-        let keeps = is_fenced && !is_stopping && !quorum.membership.is_removed();
-        let span = if keeps { KEEP_FOR } else { Duration::ZERO };
+        let may_serve_again = !is_stopping && !quorum.membership.is_removed();
+
+        let span = if is_fenced && may_serve_again { KEEP_FOR } else { Duration::ZERO };
         quorum.leases.keep_addresses(span, &mut quorum.effects);
     }
 }
@@ -65,13 +71,16 @@ mod tests {
     #[test]
     fn the_guard_is_used_while_the_packet_fence_fails() {
         let mut harness = Harness::default();
-        let (settings, peers, mut quorum) =
-            (Settings::new(&startup()), Peers::for_test(), Quorum::for_test());
+        let settings = Settings::new(&startup());
+        let peers = Peers::for_test();
+        let mut quorum = Quorum::for_test();
         let mut pace = Pace::new(&startup(), Fence::Packets);
+
         for (failure, fence) in [(Some("detached"), Fence::Guard), (None, Fence::Packets)] {
             let host = HostFacts { fence_failure: failure.map(Into::into), ..HostFacts::default() };
             _ = pace.follow_packet_fence(&mut harness.at(1), &settings, &host, &peers, &mut quorum);
-            assert_eq!((pace.fence(), pace.fallback_reason(&host, &settings)), (fence, failure));
+            assert_eq!(pace.fence(), fence);
+            assert_eq!(pace.fallback_reason(&host, &settings), failure);
         }
     }
 }

@@ -1,11 +1,13 @@
-//! The longest timing for which this node gives grants.
+//! Stores how long this node's grants may be, so that its next start can wait them out.
 //!
-//! The start-up silence must outlast every grant of the last run, whatever the file says now. So the limit is stored before
-//! it rises, and falls only once the longer grants have expired. Limits are failover times; zero stands for all those that
-//! the usual silence covers.
+//! A *grant* is a voter's promise not to declare a peer's lease expired for some time. A voter that restarts has forgotten its
+//! grants, so it stays silent until all have expired. That *start-up silence* must outlast every grant of the last run,
+//! whatever the configuration says now, or an address could be reassigned while its holder still serves it.
 //!
-//! The *allowance* is what the kernel fence and many addresses add to grants. It is stored with the limit, but grants do not wait
-//! for that: there is no shorter timing to fall back on, so a full disk would be an outage.
+//! - The *limit* is the longest failover time for which this node gives grants. Zero stands for all those that the usual
+//!   silence covers. A higher limit is stored before it is used, and a lower one only once the longer grants have expired.
+//! - The *allowance* is what the kernel fence and many addresses add to grants. It is stored with the limit, but grants do not
+//!   wait for that: there is no shorter timing to fall back on, so a full disk would be an outage.
 
 use alloc::vec::Vec;
 
@@ -28,54 +30,66 @@ const RETRY: Duration = Duration::from_secs(1);
 const ALLOWANCE_MAX: Duration = Duration::from_secs(60);
 
 impl Advertised {
-    /// Appends the field, two u32 of microseconds, unless both are zero.
+    /// Appends the field to a heartbeat, unless both limits are zero. It is two little-endian u32 of microseconds.
     pub(crate) fn put(self, fields: &mut Vec<u8>) {
         if self != Self::default() {
-            datagram::put_field(fields, TAG, &(self.offered.0 | self.granted.0 << 32).to_le_bytes());
+            let both = self.offered.0 | (self.granted.0 << 32);
+            datagram::put_field(fields, TAG, &both.to_le_bytes());
         }
     }
 
-    /// Finds the field among a heartbeat's tagged fields.
+    /// Finds the field among a heartbeat's tagged fields. Without it, both limits are zero.
     pub(crate) fn of(fields: &[u8]) -> Self {
-        let both = datagram::field(fields, TAG)
-            .and_then(<[u8]>::first_chunk)
-            .map_or(0, |all| u64::from_le_bytes(*all));
-        Self { offered: limit(Duration(both & 0xffff_ffff)), granted: limit(Duration(both >> 32)) }
+        let bytes = datagram::field(fields, TAG).and_then(<[u8]>::first_chunk);
+        let both = bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes));
+        Self { offered: limit_for(Duration(both & 0xffff_ffff)), granted: limit_for(Duration(both >> 32)) }
     }
 }
 
-/// This node's limit, and its storage.
+/// The content of the file on disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct StoredLimit {
+    pub(super) limit: Duration,
+    pub(super) allowance: Duration,
+}
+
+/// This node's limit and allowance, and the state of their storage.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct GrantLimit {
-    /// What the configuration needs.
+    /// The limit that the configuration needs.
     wanted: Duration,
-    /// Never more than the disk has, or may have after a write in flight.
+    /// The limit in use. It is never more than the disk has, or may have after a write in flight.
     active: Duration,
-    /// The allowance that this node's grants need, and the one on disk.
+    /// The allowance that this node's grants need.
     allowance: Duration,
+    /// The allowance on disk, or that of a write in flight if that is lower.
     stored_allowance: Duration,
-    /// The limit and the allowance of the write in flight.
-    writing: Option<(Duration, Duration)>,
+    /// The write in flight.
+    writing: Option<StoredLimit>,
     /// When to try again, if the last write has failed.
     retry_at: Option<Instant>,
 }
 
 impl GrantLimit {
-    pub(crate) fn new((stored, allowance): (Duration, Duration)) -> Self {
+    /// Starts with what the last run has stored.
+    pub(super) fn new(stored: StoredLimit) -> Self {
         Self {
             wanted: Duration::ZERO,
-            active: limit(stored),
+            active: limit_for(stored.limit),
             allowance: Duration::ZERO,
-            stored_allowance: allowance.min(ALLOWANCE_MAX),
+            stored_allowance: stored.allowance.min(ALLOWANCE_MAX),
             writing: None,
             retry_at: None,
         }
     }
 
+    /// Sets the limit and the allowance that [`poll`](Self::poll) works towards.
     pub(crate) fn configure(&mut self, profile: TimingProfile, allowance: Duration) {
         self.allowance = allowance;
-        self.wanted = if let TimingProfile::Failover(time) = profile { limit(time) } else { Duration::ZERO };
+        self.wanted =
+            if let TimingProfile::Failover(time) = profile { limit_for(time) } else { Duration::ZERO };
     }
 
     pub(crate) const fn wanted(&self) -> Duration {
@@ -89,50 +103,76 @@ impl GrantLimit {
 
     /// Whether there is no long timing to agree on, and nothing to store.
     pub(super) fn is_idle(&self, allowance: Duration) -> bool {
-        self.wanted.max(self.active) == Duration::ZERO
-            && allowance == self.stored_allowance
-            && self.retry_at.is_none()
+        let has_long_timing = self.wanted > Duration::ZERO || self.active > Duration::ZERO;
+        !has_long_timing && allowance == self.stored_allowance && self.retry_at.is_none()
     }
 
+    /// What this node's heartbeats report about its limit.
     pub(super) fn advertised(&self) -> Advertised {
         Advertised { offered: self.wanted.min(self.active), granted: self.active }
     }
 
-    /// Starts a write if the limit is to change. `covers` says whether a lower limit covers the grants that are running.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, covers: impl FnOnce(Duration) -> bool) {
-        let may_write = self.writing.is_none() && self.retry_at.is_none_or(|at| cx.now >= at);
-        let (mut limit, mut allowance) = (self.wanted, self.allowance);
-        if (limit < self.active || allowance < self.stored_allowance) && !covers(limit) {
-            (limit, allowance) = (limit.max(self.active), allowance.max(self.stored_allowance));
+    /// Starts a write if the limit or the allowance is to change.
+    ///
+    /// `covers_running_grants` says whether the start-up silence for a given limit would outlast the grants that are running.
+    pub(crate) fn poll(
+        &mut self,
+        cx: &mut Context<'_>,
+        covers_running_grants: impl FnOnce(Duration) -> bool,
+    ) {
+        let current = StoredLimit { limit: self.active, allowance: self.stored_allowance };
+        let mut target = StoredLimit { limit: self.wanted, allowance: self.allowance };
+
+        // Neither value may fall while longer grants are running, because a restart would then not wait for those.
+        let would_fall = target.limit < current.limit || target.allowance < current.allowance;
+        if would_fall && !covers_running_grants(target.limit) {
+            target.limit = target.limit.max(current.limit);
+            target.allowance = target.allowance.max(current.allowance);
         }
+
         // A lower limit is active before it is stored, so only `retry_at` shows that the disk still has the old one.
-        if may_write
-            && (self.retry_at.is_some() || (limit, allowance) != (self.active, self.stored_allowance))
-        {
-            self.active = self.active.min(limit);
-            self.stored_allowance = self.stored_allowance.min(allowance);
-            self.writing = Some((limit, allowance));
-            cx.start(Purpose::StoreGrantLimit, Job::StoreGrantLimit { limit, allowance });
+        let needs_write = target != current || self.retry_at.is_some();
+        let may_write = self.writing.is_none() && self.retry_at.is_none_or(|retry_at| cx.now >= retry_at);
+        if !needs_write || !may_write {
+            return;
         }
+
+        // During the write the disk may have either value, so this node relies on the lower one.
+        self.active = current.limit.min(target.limit);
+        self.stored_allowance = current.allowance.min(target.allowance);
+        self.writing = Some(target);
+        cx.start(
+            Purpose::StoreGrantLimit,
+            Job::StoreGrantLimit { limit: target.limit, allowance: target.allowance },
+        );
     }
 
-    /// A write has ended. Of failures in a row the first is logged.
+    /// Handles the result of the write in flight.
     pub(crate) fn written(&mut self, cx: &mut Context<'_>, result: Result<(), FileError>) {
-        let Some((written, allowance)) = self.writing.take() else { return };
-        let Err(error) = result else {
-            (self.active, self.stored_allowance, self.retry_at) = (written, allowance, None);
-            return;
-        };
-        if self.retry_at.replace(cx.now + RETRY).is_none()
-            && (written > self.active || allowance > self.stored_allowance)
-        {
-            cx.notice(Notice::GrantLimitNotStored { error });
+        let Some(written) = self.writing.take() else { return };
+
+        match result {
+            Ok(()) => {
+                self.active = written.limit;
+                self.stored_allowance = written.allowance;
+                self.retry_at = None;
+            }
+            Err(error) => {
+                let is_first_failure = self.retry_at.is_none();
+                self.retry_at = Some(cx.now + RETRY);
+
+                // A failure to lower the values only makes the next start-up silence longer than necessary.
+                let was_to_rise = written.limit > self.active || written.allowance > self.stored_allowance;
+                if is_first_failure && was_to_rise {
+                    cx.notice(Notice::GrantLimitNotStored { error });
+                }
+            }
         }
     }
 }
 
-/// The limit that a failover time needs.
-fn limit(failover: Duration) -> Duration {
+/// The limit that a failover time needs: zero if the usual silence covers it.
+fn limit_for(failover: Duration) -> Duration {
     if failover > FAILOVER_WITHIN_LONGEST { failover.min(Timing::FAILOVER_MAX) } else { Duration::ZERO }
 }
 
@@ -149,12 +189,18 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_limit_survives_the_heartbeat(offered in 0_u64..6_000_000, granted in 0_u64..6_000_000, noise: Vec<u8>) {
-            let advertised = Advertised { offered: limit(Duration(offered)), granted: limit(Duration(granted)) };
+        fn a_limit_survives_the_heartbeat(offered in 0_u64..6_000_000, granted in 0_u64..6_000_000) {
+            let advertised =
+                Advertised { offered: limit_for(Duration(offered)), granted: limit_for(Duration(granted)) };
             let mut fields = Vec::new();
             advertised.put(&mut fields);
             prop_assert_eq!(Advertised::of(&fields), advertised);
-            prop_assert!(Advertised::of(&[&[TAG, 8], &noise[..]].concat()).granted <= Timing::FAILOVER_MAX);
+        }
+
+        #[test]
+        fn no_field_advertises_more_than_the_longest_failover_time(noise: Vec<u8>) {
+            let fields = [&[TAG, 8], &noise[..]].concat();
+            prop_assert!(Advertised::of(&fields).granted <= Timing::FAILOVER_MAX);
         }
     }
 }

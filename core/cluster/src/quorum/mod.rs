@@ -1,6 +1,21 @@
-//! This node's part in the lease protocol: the leases themselves, the agreed list of nodes, and its storage.
-//! `timing` and `fence` choose how long leases last, and what silences the addresses when one ends.
-//! `permits` has the voters check each address, and `admission` makes the leases obey that.
+//! This node's part in the lease protocol. [`Quorum`] connects two state machines of `standin_leases` to the cluster machine:
+//!
+//! - [`Leases`] obtains this node's *lease*, the time for which a majority of the voters lets it serve addresses. It also
+//!   elects the leader, which assigns them.
+//! - [`Membership`] agrees on the *node list*, which says who the voters are. A list's *name* is its digest, and every
+//!   message carries it. Nodes with different lists do not grant each other's heartbeats.
+//!
+//! This file passes them their inputs, collects their effects, stores the node list, and logs what changes. It decides
+//! nothing about addresses itself. The rule against split brain is in the submodules:
+//!
+//! | module | job |
+//! |---|---|
+//! | `permits` | the rule: an address may answer only while a majority has reserved it for this node |
+//! | `admission` | makes the leases obey that rule |
+//! | `timing`, `grant_limit` | choose how long leases last, and make the start-up silence outlast all grants |
+//! | `fence` | chooses what silences the addresses when a lease ends |
+//! | `other_clusters` | tells whether a node with another list competes for this node's addresses |
+//! | `stalls`, `disk_stalls` | measure delays of this process and of its disk, for the operator |
 
 mod admission;
 pub(crate) mod disk_stalls;
@@ -36,14 +51,20 @@ use crate::transport::peers::Peers;
 
 /// What a node needs to join the protocol.
 pub(crate) struct Joining<'a> {
+    /// This node's own address.
     pub(crate) own: IpAddr,
+    /// Its configuration file.
     pub(crate) file: &'a Config,
+    /// The node list on its disk.
     pub(crate) stored: Option<NodeList>,
+    /// The nodes that `apply --no-start` has marked as a new cluster, which need not wait for each other.
     pub(crate) founders: &'a [IpAddr],
     pub(crate) timing: Timing,
     /// Higher than at any earlier start.
     pub(crate) incarnation: u64,
+    /// Deliberate bugs that test the simulator's checkers. Empty in production.
     pub(crate) plants: Plants,
+    /// Whether permits are required even with a planted bug.
     pub(crate) keeps_permits: bool,
 }
 
@@ -53,10 +74,11 @@ pub(crate) struct Joining<'a> {
 pub(crate) struct Quorum {
     leases: Leases,
     membership: Membership,
-    /// This node's number, and the name of its list, as its messages carry them.
+    /// This node's number in its list.
     me: Member,
+    /// The name of that list.
     list_name: u64,
-    /// Always empty between inputs.
+    /// What the leases and the membership have requested. Always empty between inputs.
     #[cfg_attr(feature = "serde", serde(skip))]
     effects: Vec<Effect>,
     list_write: WriteWatch,
@@ -72,14 +94,25 @@ pub(crate) struct Quorum {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Logged {
     lease_end: Option<Instant>,
+    /// When this node last noticed that it had lost its lease.
     #[cfg_attr(feature = "serde", serde(default))]
     lease_lost: Option<Instant>,
     leader: Option<Member>,
+    /// Whether this node is the leader.
     leads: bool,
-    /// The nodes whose lease has ended, as the leader knows.
-    ended: SortedSet<Member>,
-    /// The node with another list that this node last began to wait for, and when.
-    served_elsewhere: Option<(IpAddr, Instant)>,
+    /// The nodes whose lease has expired, as far as this node knows as the leader.
+    #[cfg_attr(feature = "serde", serde(alias = "ended"))]
+    expired: SortedSet<Member>,
+    /// The last wait that has begun, until it is due to be logged a second time.
+    served_elsewhere: Option<Wait>,
+}
+
+/// This node leaves the addresses to a node that uses another list.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Wait {
+    node: IpAddr,
+    since: Instant,
 }
 
 /// How the leases have changed since they were last logged.
@@ -89,7 +122,7 @@ pub(crate) struct Changes {
     pub(crate) ended: Option<Instant>,
     /// A new lease has begun.
     pub(crate) acquired: bool,
-    /// The lease has begun or ended, or the leader is another.
+    /// The lease has begun or ended, or the leader has changed.
     pub(crate) any: bool,
 }
 
@@ -97,20 +130,26 @@ impl Quorum {
     /// Joins with the stored list if that names this node, else with the file's nodes. None if neither names it.
     pub(crate) fn new(now: Instant, joining: Joining<'_>) -> Option<Self> {
         let Joining { own, file, stored, founders, timing, incarnation, plants, keeps_permits } = joining;
+
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
         membership.set_founders(founders);
         if !file.beacons {
             membership.require_contact();
         }
+
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
         leases.require_admission();
-        // Permits would hide the other planted bugs, which break the rules of the leases.
+
+        // Production always requires permits. The simulator switches them off for most planted bugs, which they would hide.
+        let has_no_plants = plants == Plants::default();
         let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
-        if keeps_permits || plants == Plants::default() || tests_permits {
+        if has_no_plants || tests_permits || keeps_permits {
             leases.require_permits();
         }
-        let (me, list_name) = (membership.list().find(own)?, membership.list().name());
+
+        let me = membership.list().find(own)?;
+        let list_name = membership.list().name();
         Some(Self {
             leases,
             membership,
@@ -124,6 +163,7 @@ impl Quorum {
         })
     }
 
+    /// Passes an input to the leases.
     pub(crate) fn input(&mut self, now: Instant, input: Input) {
         self.leases.handle(now, input, &mut self.effects);
     }
@@ -135,76 +175,83 @@ impl Quorum {
         }
     }
 
-    /// Works towards the `nodes` of the file. Returns whether another node's file has turned out to hold that up.
+    /// Moves the node list towards the `nodes` of the file. Returns whether it has just found that another node's file
+    /// prevents that.
     pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &Config, peers: &Peers) -> bool {
-        if self.membership.is_due(cx.now) {
-            self.membership.set_configured(cx.now, &file.nodes);
-            // A removed node sends no heartbeats, so nobody would wait for the rest of its demotion.
-            self.membership.set_retained(peers.demoting());
-            self.membership.set_new_cluster(file.new_cluster);
-            if file.beacons {
-                self.membership.waive_contact();
-            }
-            self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
-            if let Some(nodes) = self.membership.take_missing_founders(cx.now, &self.leases) {
-                cx.notice(Notice::FoundingWaits { nodes });
-            }
-            if let Some(at) = self.membership.take_mismatch(cx.now) {
-                cx.notice(Notice::NodesWait { at });
-                return true;
-            }
+        if !self.membership.is_due(cx.now) {
+            return false;
         }
-        false
+
+        self.membership.set_configured(cx.now, &file.nodes);
+        // A removed node sends no heartbeats, so nobody would wait for the rest of its demotion.
+        self.membership.set_retained(peers.demoting());
+        self.membership.set_new_cluster(file.new_cluster);
+        if file.beacons {
+            self.membership.waive_contact();
+        }
+
+        self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
+
+        if let Some(nodes) = self.membership.take_missing_founders(cx.now, &self.leases) {
+            cx.notice(Notice::FoundingWaits { nodes });
+        }
+        let Some(node) = self.membership.take_mismatch(cx.now) else { return false };
+        cx.notice(Notice::NodesWait { at: node });
+        true
     }
 
-    /// What this node's heartbeats say to the others' membership.
+    /// What this node's heartbeats report to the membership of the others.
     pub(crate) fn advertisement(&self, now: Instant) -> Advertisement {
-        let mut says = self.membership.advertisement();
-        says.silent = self.leases.lease_end().is_some() && !self.leases.is_active(now);
-        says
+        let mut advertisement = self.membership.advertisement();
+        advertisement.silent = self.leases.lease_end().is_some() && !self.leases.is_active(now);
+        advertisement
     }
 
-    /// Passes the membership what concerns it of a message. Returns whether that was all of it.
+    /// Passes a message to the membership. Returns whether that has handled it completely.
     pub(crate) fn membership_message(
         &mut self,
         now: Instant,
         from: IpAddr,
         envelope: &Envelope,
-        says: Advertisement,
+        advertisement: Advertisement,
     ) -> bool {
-        self.membership.receive(now, (from, envelope), says, &mut self.leases, &mut self.effects)
+        self.membership.receive(now, (from, envelope), advertisement, &mut self.leases, &mut self.effects)
     }
 
-    /// Handles a message from a node that uses another list, and returns the reply. If both serve an address, the node
-    /// whose list does not `prevail` releases it.
+    /// Handles a message from a node that uses another list, and returns the reply.
+    ///
+    /// `member` is the sender's number in this node's list, if it has one. If both nodes serve an address, this one releases
+    /// it unless `own_list_prevails`.
     pub(crate) fn foreign_message(
         &mut self,
         cx: &mut Context<'_>,
-        (at, member): (IpAddr, Option<Member>),
+        (sender, member): (IpAddr, Option<Member>),
         message: &Message,
-        prevail: bool,
+        own_list_prevails: bool,
     ) -> Option<Message> {
-        let waited = self.leases.defers_to_foreign_list(cx.now);
-        let reply = self.leases.handle_foreign(cx.now, (member, message), prevail, &mut self.effects);
-        if !waited {
-            self.log_wait(cx, at);
+        let was_waiting = self.leases.defers_to_foreign_list(cx.now);
+        let reply =
+            self.leases.handle_foreign(cx.now, (member, message), own_list_prevails, &mut self.effects);
+        if !was_waiting {
+            self.log_wait(cx, sender);
         }
         reply
     }
 
-    /// Leaves all addresses to the node `at`, for a moment.
-    pub(crate) fn stand_back(&mut self, cx: &mut Context<'_>, at: IpAddr) {
-        let waited = self.leases.defers_to_foreign_list(cx.now);
+    /// Leaves all addresses to another node for a moment. The caller repeats this for as long as that node may serve.
+    pub(crate) fn stand_back(&mut self, cx: &mut Context<'_>, node: IpAddr) {
+        let was_waiting = self.leases.defers_to_foreign_list(cx.now);
         self.leases.stand_back(cx.now, &mut self.effects);
-        if !waited {
-            self.log_wait(cx, at);
+        if !was_waiting {
+            self.log_wait(cx, node);
         }
     }
 
-    fn log_wait(&mut self, cx: &mut Context<'_>, at: IpAddr) {
+    /// Logs that this node has begun to leave the addresses to `node`, if it has.
+    fn log_wait(&mut self, cx: &mut Context<'_>, node: IpAddr) {
         if self.leases.defers_to_foreign_list(cx.now) {
-            cx.notice(Notice::ServedElsewhere { at });
-            self.logged.served_elsewhere = Some((at, cx.now));
+            cx.notice(Notice::ServedElsewhere { at: node });
+            self.logged.served_elsewhere = Some(Wait { node, since: cx.now });
         }
     }
 
@@ -213,73 +260,99 @@ impl Quorum {
         self.logged.served_elsewhere.is_some()
     }
 
-    /// Logs again that this node waits for nodes with another list, if it still does after `grace`.
+    /// Logs once more that this node waits for nodes with another list, if it still does after `grace`.
     pub(crate) fn repeat_served_elsewhere(&mut self, cx: &mut Context<'_>, grace: Duration) {
-        if let Some((at, _)) =
-            self.logged.served_elsewhere.take_if(|(_, since)| cx.now.since(*since) >= grace)
-            && self.leases.defers_to_foreign_list(cx.now)
-        {
-            cx.notice(Notice::ServedElsewhere { at });
+        let Some(wait) = self.logged.served_elsewhere else { return };
+        if cx.now.since(wait.since) < grace {
+            return;
+        }
+
+        self.logged.served_elsewhere = None;
+        if self.leases.defers_to_foreign_list(cx.now) {
+            cx.notice(Notice::ServedElsewhere { at: wait.node });
         }
     }
 
-    /// Has a list written.
-    fn store(cx: &mut Context<'_>, list: &NodeList) {
-        cx.start(Purpose::WriteNodeList(list.name()), Job::WriteNodeList(node_list_file::write(list)));
-    }
-
-    /// The write of the list with this name has ended. Of failures in a row the first is logged.
-    fn stored(&mut self, cx: &mut Context<'_>, name: u64, result: Result<(), FileError>) {
-        let Self { leases, membership, effects, .. } = self;
-        let Err(error) = result else { return membership.stored(cx.now, name, leases, effects) };
-        if !membership.advertisement().storage_failed {
-            cx.notice(Notice::NodesNotStored { error });
-        }
-        membership.store_failed(cx.now, name, leases, effects);
-    }
-
-    /// Whether this node has a lease, and has not just found the last one expired: the fence has closed in between then.
+    /// Whether this node has a lease, and has not just found the last one expired. In that case the fence has closed in between.
     pub(crate) fn has_unbroken_lease(&self, now: Instant) -> bool {
         self.leases.lease_end().is_some() && self.logged.lease_lost != Some(now)
     }
 
-    /// Logs what has changed about the lease and the leader.
+    /// Logs what has changed about the lease and the leader since the last call.
     pub(crate) fn log_changes(&mut self, cx: &mut Context<'_>) -> Changes {
-        let (leases, list, logged) = (&self.leases, self.membership.list(), &mut self.logged);
-        let address_of = |member| list.get(member).map(|entry| entry.address);
-        let end = leases.lease_end();
-        let before = core::mem::replace(&mut logged.lease_end, end);
-        // One node of a pair gets its next lease in the same input in which the last one ends.
-        let lost = before.is_some_and(|before| end.is_none() || end != Some(before) && before <= cx.now);
-        let acquired = end.is_some() && (before.is_none() || lost);
+        let mut changes = self.log_own_lease(cx);
+        if self.log_leader(cx) {
+            changes.any = true;
+        }
+        self.log_expired_peers(cx);
+        changes
+    }
+
+    /// Logs that this node has lost or acquired its lease, or both.
+    fn log_own_lease(&mut self, cx: &mut Context<'_>) -> Changes {
+        let previous_end = self.logged.lease_end;
+        let current_end = self.leases.lease_end();
+        self.logged.lease_end = current_end;
+
+        let ended = match (previous_end, current_end) {
+            (Some(previous), None) => Some(previous.min(cx.now)),
+            // A node of a pair gets its next lease in the same input in which the last one ends.
+            (Some(previous), Some(current)) if current != previous && previous <= cx.now => Some(previous),
+            _ => None,
+        };
+        let lost = ended.is_some();
         if lost {
-            logged.lease_lost = Some(cx.now);
+            self.logged.lease_lost = Some(cx.now);
             cx.notice(Notice::LeaseLost);
         }
+
+        let acquired = current_end.is_some() && (previous_end.is_none() || lost);
         if acquired {
             cx.notice(Notice::LeaseAcquired);
         }
-        if !core::mem::replace(&mut logged.leads, leases.leads()) && logged.leads {
+
+        Changes { ended, acquired, any: lost || acquired }
+    }
+
+    /// Logs an election of this node, and a change of the leader. Returns whether the leader has changed.
+    fn log_leader(&mut self, cx: &mut Context<'_>) -> bool {
+        let leads = self.leases.leads();
+        if leads && !self.logged.leads {
             cx.notice(Notice::Elected);
         }
-        let from = core::mem::replace(&mut logged.leader, end.and(leases.leader()));
-        if from != logged.leader {
-            let [from_number, to] = [from, logged.leader].map(|member| member.map(|member| member.0));
-            cx.notice(Notice::LeaderChanged {
-                from: from_number,
-                to,
-                at: logged.leader.and_then(address_of),
-            });
+        self.logged.leads = leads;
+
+        // A node without a lease cannot know who leads.
+        let leader = if self.leases.lease_end().is_some() { self.leases.leader() } else { None };
+        let previous = self.logged.leader;
+        if leader == previous {
+            return false;
         }
-        logged.ended.retain(|member| leases.is_expired(*member));
-        // A node that has never been heard has lost nothing.
-        for member in leases.others().filter(|other| leases.is_expired(*other) && leases.has_seen(*other)) {
-            if let (true, Some(at)) = (logged.ended.insert(member), address_of(member)) {
-                cx.notice(Notice::LeaseEnded { node: member.0, at });
+
+        self.logged.leader = leader;
+        cx.notice(Notice::LeaderChanged {
+            from: previous.map(|member| member.0),
+            to: leader.map(|member| member.0),
+            at: leader.and_then(|member| self.membership.list().get(member)).map(|entry| entry.address),
+        });
+        true
+    }
+
+    /// Logs each expiry of another node's lease once.
+    fn log_expired_peers(&mut self, cx: &mut Context<'_>) {
+        let leases = &self.leases;
+        self.logged.expired.retain(|member| leases.is_expired(*member));
+
+        for member in leases.others() {
+            // A node that has never been heard has lost nothing.
+            if !leases.is_expired(member) || !leases.has_seen(member) {
+                continue;
+            }
+            let is_new = self.logged.expired.insert(member);
+            if is_new && let Some(entry) = self.membership.list().get(member) {
+                cx.notice(Notice::LeaseEnded { node: member.0, at: entry.address });
             }
         }
-        let ended = before.filter(|_| lost).map(|end| end.min(cx.now));
-        Changes { ended, acquired, any: lost || acquired || from != logged.leader }
     }
 
     /// The leader, as far as this node can know: without a lease it cannot.
@@ -300,11 +373,12 @@ impl Quorum {
         !self.effects.is_empty()
     }
 
+    /// Hands the effects to the caller, which carries them out and then calls [`recycle_effects`](Self::recycle_effects).
     pub(crate) fn take_effects(&mut self) -> Vec<Effect> {
         core::mem::take(&mut self.effects)
     }
 
-    /// Takes back the emptied vector, to save an allocation.
+    /// Takes back the emptied vector to save an allocation, once all effects have been carried out.
     pub(crate) fn recycle_effects(&mut self, emptied: Vec<Effect>) {
         self.effects = emptied;
         self.forget_refusals();
@@ -316,11 +390,13 @@ impl Quorum {
         (&mut self.leases, &self.membership, &mut self.effects)
     }
 
+    /// Starts to write a node list to disk.
     pub(crate) fn store_list(&mut self, cx: &mut Context<'_>, list: &NodeList) {
         self.list_write.started(cx.now);
-        Self::store(cx, list);
+        cx.start(Purpose::WriteNodeList(list.name()), Job::WriteNodeList(node_list_file::write(list)));
     }
 
+    /// Handles the result of writing the list with this name.
     pub(crate) fn list_stored(
         &mut self,
         cx: &mut Context<'_>,
@@ -328,39 +404,56 @@ impl Quorum {
         result: Result<(), FileError>,
     ) -> Changed {
         self.list_write.finished();
-        self.stored(cx, name, result);
+
+        match result {
+            Ok(()) => self.membership.stored(cx.now, name, &mut self.leases, &mut self.effects),
+            Err(error) => {
+                // Only the first of several failures in a row is logged.
+                if !self.membership.advertisement().storage_failed {
+                    cx.notice(Notice::NodesNotStored { error });
+                }
+                self.membership.store_failed(cx.now, name, &mut self.leases, &mut self.effects);
+            }
+        }
         Changed::STATE
     }
 
+    /// Forces a quorum at the operator's command, who vouches that the missing voters are not serving.
     pub(crate) fn force_list(&mut self, now: Instant, unix_seconds: u64) {
         self.membership.force(now, unix_seconds, &mut self.leases, &mut self.effects);
     }
 
+    /// Gives up this node's assignment for good, because the daemon is about to exit.
     pub(crate) fn retire(&mut self, now: Instant) {
         self.leases.retire(now, &mut self.effects);
     }
 
+    /// Steps down if this node is the leader, so that the others elect a new one at once.
     pub(crate) fn resign(&mut self) {
         self.leases.resign(&mut self.effects);
     }
 
+    /// Fails with a sentence for the operator unless this node has a lease.
     pub(crate) fn check_has_quorum(&self, peers: &Peers) -> Result<(), String> {
-        let (up, all) = peers.counts();
-        match self.leases.lease_end() {
-            Some(_) => Ok(()),
-            None if self.membership.is_removed() => Err("this node has left the cluster".into()),
-            None => {
-                Err(format!("this node has no quorum: no majority answers it ({up} of {all} nodes are up)"))
-            }
+        if self.leases.lease_end().is_some() {
+            return Ok(());
         }
+        if self.membership.is_removed() {
+            return Err("this node has left the cluster".into());
+        }
+
+        let (up, all) = peers.counts();
+        Err(format!("this node has no quorum: no majority answers it ({up} of {all} nodes are up)"))
     }
 
+    /// Asserts the invariants that hold between inputs.
     pub(crate) fn check(&self) {
         self.leases.check();
         self.membership.check();
         assert!(self.effects.is_empty(), "the leases' effects are carried out within their input");
     }
 
+    /// Logs a write of the node list that takes too long.
     #[inline]
     pub(crate) fn poll_list_write(&mut self, cx: &mut Context<'_>) {
         self.list_write.poll(cx);
@@ -404,6 +497,7 @@ impl Quorum {
 }
 
 impl Changes {
+    /// What the rest of the node has to refresh.
     pub(crate) const fn changed(self) -> Changed {
         Changed::STATUS.when(self.any)
     }
@@ -417,7 +511,9 @@ mod tests {
 
     impl Quorum {
         pub(crate) fn for_test() -> Self {
-            let (own, config, plants) = (host(1), startup().config, startup().plants);
+            let own = host(1);
+            let config = startup().config;
+            let plants = startup().plants;
             let timing = config.lease_timing(own, Fence::Packets);
             let joining = Joining {
                 own,

@@ -1,8 +1,13 @@
 //! Tells a rival for this node's addresses from an unrelated cluster, which may run on a host that is still in `nodes`.
+//!
+//! Nodes with different node lists share no majority, so permits do not keep them apart. Instead, a node stays silent while
+//! it hears that one with another list is serving. That must not happen for a cluster with entirely different addresses, so
+//! the caller ignores the messages that this file finds unrelated.
 
 use core::net::{IpAddr, Ipv6Addr};
 
 use standin_leases::Plant;
+use standin_leases::lists::Lists;
 use standin_leases::message::{Message, Report};
 use standin_leases::ranks::Rank;
 
@@ -11,41 +16,63 @@ use crate::api::config::Config;
 use crate::settings::Settings;
 
 impl Quorum {
-    /// Whether a message under another node list is about an address of this node's file, as far as it shows.
+    /// Whether a message under another node list may be about an address of this node's file. `fields` is what follows it in
+    /// its datagram.
     pub(crate) fn concerns_own_addresses(
         &mut self,
         message: &Message,
         fields: &[u8],
         settings: &Settings,
     ) -> bool {
-        let own = || settings.config.addresses.iter().map(|one| one.address);
         if let Message::Heartbeat { report: Report { lists: Some(lists), .. }, .. } = message {
-            let holds = |address: &IpAddr| lists.holds.contains(address);
-            let could = |address: &IpAddr| lists.rank(*address) != Rank::None;
-            let held = own().find(holds);
-            self.contested = held.or_else(|| own().find(could));
-            held.is_some() || lists.holds.is_empty()
-        } else if matches!(message, Message::ServedElsewhere { .. }) && self.membership.list().is_committed()
-        {
-            let named = fields.first_chunk().map(|octets: &[u8; 16]| Ipv6Addr::from(*octets).to_canonical());
-            // A sender that names no address may be a rival.
-            let is_unknown = named.is_none() && *message == Message::ServedElsewhere { by_sender: true };
-            is_unknown
-                || own().any(|address| Some(address) == named)
-                || settings.plants.has(Plant::UnrelatedClusterSilences)
-        } else {
-            true
+            return self.heartbeat_concerns_own_addresses(lists, &settings.config);
         }
+
+        // A node without a committed list waits for any cluster that serves.
+        if let Message::ServedElsewhere { by_sender } = *message
+            && self.membership.list().is_committed()
+        {
+            let is_rival = match served_address(fields) {
+                Some(served) => own_addresses(&settings.config).any(|address| address == served),
+                // A sender that serves and names no address may be a rival.
+                None => by_sender,
+            };
+            return is_rival || settings.plants.has(Plant::UnrelatedClusterSilences);
+        }
+
+        // Other messages do not show their sender's addresses.
+        true
+    }
+
+    /// Judges the lists of a heartbeat, and remembers the address to name in a reply.
+    fn heartbeat_concerns_own_addresses(&mut self, lists: &Lists, file: &Config) -> bool {
+        let held = own_addresses(file).find(|address| lists.holds.contains(address));
+        self.contested =
+            held.or_else(|| own_addresses(file).find(|address| lists.rank(*address) != Rank::None));
+
+        // A sender that holds nothing yet may be about to acquire this node's addresses.
+        held.is_some() || lists.holds.is_empty()
     }
 
     /// The field after [`Message::ServedElsewhere`]: an address of this cluster, if possible one that the receiver wants.
     pub(crate) fn served_field(&self, file: &Config) -> [u8; 16] {
-        match self.contested.or_else(|| file.addresses.first().map(|one| one.address)) {
-            Some(IpAddr::V4(four)) => four.to_ipv6_mapped().octets(),
-            Some(IpAddr::V6(six)) => six.octets(),
+        match self.contested.or_else(|| own_addresses(file).next()) {
+            Some(IpAddr::V4(address)) => address.to_ipv6_mapped().octets(),
+            Some(IpAddr::V6(address)) => address.octets(),
             None => [0; 16],
         }
     }
+}
+
+/// Decodes another node's [`Quorum::served_field`].
+fn served_address(fields: &[u8]) -> Option<IpAddr> {
+    let octets: &[u8; 16] = fields.first_chunk()?;
+    Some(Ipv6Addr::from(*octets).to_canonical())
+}
+
+/// The virtual IPs of this node's file.
+fn own_addresses(file: &Config) -> impl Iterator<Item = IpAddr> {
+    file.addresses.iter().map(|section| section.address)
 }
 
 #[cfg(test)]
@@ -55,15 +82,30 @@ mod tests {
     use super::*;
     use crate::testing::startup;
 
+    const SERVED: Message = Message::ServedElsewhere { by_sender: true };
+    const UNRELATED_ADDRESS: [u8; 16] = [7; 16];
+
+    #[test]
+    fn a_blank_node_waits_for_any_cluster() {
+        let mut quorum = Quorum::for_test();
+        let settings = Settings::new(&startup());
+
+        assert!(quorum.concerns_own_addresses(&SERVED, &[], &settings));
+        assert!(quorum.concerns_own_addresses(&SERVED, &UNRELATED_ADDRESS, &settings));
+    }
+
     #[test]
     fn a_node_with_a_list_waits_only_for_a_cluster_that_names_one_of_its_addresses() {
-        let (mut quorum, settings) = (Quorum::for_test(), Settings::new(&startup()));
-        let (message, own) =
-            (Message::ServedElsewhere { by_sender: true }, quorum.served_field(&settings.config));
-        assert!(quorum.concerns_own_addresses(&message, &[], &settings), "a blank node waits for any");
+        let mut quorum = Quorum::for_test();
+        let settings = Settings::new(&startup());
+        let own_address = quorum.served_field(&settings.config);
         quorum.force_list(Instant::START, 1);
-        for (field, waits) in [(&own[..], true), (&[7; 16], false), (&[], true)] {
-            assert_eq!(quorum.concerns_own_addresses(&message, field, &settings), waits, "{field:?}");
-        }
+
+        assert!(quorum.concerns_own_addresses(&SERVED, &own_address, &settings));
+        assert!(!quorum.concerns_own_addresses(&SERVED, &UNRELATED_ADDRESS, &settings));
+        assert!(
+            quorum.concerns_own_addresses(&SERVED, &[], &settings),
+            "a sender without an address may be a rival"
+        );
     }
 }

@@ -1,17 +1,20 @@
-//! Which timing this node uses, and whether that fits its stalls and round trips.
+//! Chooses this node's [`Timing`], which says how long leases and grants last, and reports whether that fits its stalls and
+//! round trips.
 //!
-//! A node requests long grants only from voters that give them: those with as long a timing, which they have stored. So a
-//! change of `timing` costs no lease, in whichever order the nodes get it.
+//! A *grant* is a voter's promise not to declare a lease expired for some time. A voter gives long grants only up to a
+//! [limit](super::grant_limit) that it has stored, so that its silence after a restart outlasts them. Its heartbeats *offer*
+//! that limit, and a node requests only what the voters offer. So a change of `timing` costs no lease, in whichever order the
+//! nodes get it.
 
 use alloc::vec::Vec;
 
 use standin_base::host::FileError;
 use standin_base::time::{Duration, Instant};
 use standin_leases::timing::{FAILOVER_WITHIN_LONGEST, Timing};
-use standin_leases::{Mode, Plant};
+use standin_leases::{Leases, Mode, Plant};
 
 use super::Quorum;
-use super::grant_limit::{GrantLimit, extension};
+use super::grant_limit::{GrantLimit, StoredLimit, extension};
 use super::stalls::Stalls;
 use crate::api::config::{Fence, TimingProfile};
 use crate::api::notice::Notice;
@@ -31,22 +34,27 @@ use crate::transport::wire::Stall;
 pub(crate) struct Pace {
     /// The fence in use.
     pub(super) fence: Fence,
+    /// The durations that follow from `active` and `fence`.
     timing: Timing,
     limit: GrantLimit,
     /// The configured timing, or the longest that the other voters allow so far.
     active: TimingProfile,
     stalls: Stalls,
+    /// The last stall that has cost this node its lease.
     #[cfg_attr(feature = "serde", serde(default))]
     last_stall: Option<Stall>,
-    /// What this node reports. Only a duration as timing can cause one.
+    /// Why the timing is too short for this host, as last reported. Only a `timing` that is a duration is judged.
     misfit: Option<Misfit>,
 }
 
 impl Pace {
     pub(crate) fn new(startup: &Startup, fence: Fence) -> Self {
-        let forgets = startup.plants.has(Plant::LongGrantsAreForgotten);
-        let stored_limit =
-            if forgets { Default::default() } else { (startup.grant_limit, startup.grant_allowance) };
+        let stored_limit = if startup.plants.has(Plant::LongGrantsAreForgotten) {
+            StoredLimit::default()
+        } else {
+            StoredLimit { limit: startup.grant_limit, allowance: startup.grant_allowance }
+        };
+
         Self {
             limit: GrantLimit::new(stored_limit),
             fence,
@@ -66,31 +74,54 @@ impl Pace {
         peers: &Peers,
         quorum: &mut Quorum,
     ) -> Changed {
-        let (limit, leases) = (&mut self.limit, &mut quorum.leases);
-        limit.configure(settings.config.timing, leases.grant_allowance());
-        let now = cx.now;
-        limit.poll(cx, |lower| leases.grants_end_within(now, extension(lower)));
-        let (wanted, own) = (limit.wanted(), limit.advertised());
-        let any = peers.iter().map(|(_, peer)| peer.grant_limit.granted).fold(wanted, Duration::max);
-        leases.extend_grants(
-            cx.now,
-            extension(own.granted),
-            extension(any.max(own.granted)) + limit.former_allowance(),
-        );
-        let active = match wanted {
-            Duration::ZERO => settings.config.timing,
-            _ => {
-                TimingProfile::Failover(quorum.agreed_limit(own.offered, peers).max(FAILOVER_WITHIN_LONGEST))
-            }
-        };
-        let changed = Changed::STATUS.when(core::mem::replace(&mut self.active, active) != active);
+        self.follow_limit(cx, settings, peers, &mut quorum.leases);
+
+        let active = self.allowed_profile(settings, peers, quorum);
+        let profile_changed = active != self.active;
+        self.active = active;
+
         let timing = settings.config.lease_timing_of(active, settings.endpoint.ip(), self.fence);
-        if core::mem::replace(&mut self.timing, timing) != timing {
+        if timing != self.timing {
+            self.timing = timing;
             quorum.leases.set_timing(cx.now, timing);
         }
-        changed
+
+        Changed::STATUS.when(profile_changed)
     }
 
+    /// Moves the stored limit towards the configured one. Tells the leases which grants they may give, and must wait out.
+    fn follow_limit(
+        &mut self,
+        cx: &mut Context<'_>,
+        settings: &Settings,
+        peers: &Peers,
+        leases: &mut Leases,
+    ) {
+        let now = cx.now;
+        self.limit.configure(settings.config.timing, leases.grant_allowance());
+        self.limit.poll(cx, |lower_limit| leases.grants_end_within(now, extension(lower_limit)));
+
+        // This node gives grants up to its own limit, but waits out the longest that any node may give.
+        let own = self.limit.advertised().granted;
+        let longest = peers
+            .iter()
+            .map(|(_, peer)| peer.grant_limit.granted)
+            .fold(own.max(self.limit.wanted()), Duration::max);
+        leases.extend_grants(now, extension(own), extension(longest) + self.limit.former_allowance());
+    }
+
+    /// The configured timing, or the longest that the voters allow so far.
+    fn allowed_profile(&self, settings: &Settings, peers: &Peers, quorum: &Quorum) -> TimingProfile {
+        // Every voter gives grants for a timing that needs no limit.
+        if self.limit.wanted() == Duration::ZERO {
+            return settings.config.timing;
+        }
+
+        let agreed = quorum.agreed_limit(self.limit.advertised().offered, peers);
+        TimingProfile::Failover(agreed.max(FAILOVER_WITHIN_LONGEST))
+    }
+
+    /// Handles the result of writing the limit, which may allow a longer timing.
     pub(crate) fn limit_stored(
         &mut self,
         cx: &mut Context<'_>,
@@ -103,10 +134,12 @@ impl Pace {
         self.follow_timing(cx, settings, peers, quorum)
     }
 
+    /// What this node's heartbeats report about its limit.
     pub(crate) fn advertised_limit(&self) -> Advertised {
         self.limit.advertised()
     }
 
+    /// Follows the voters' offers if a long timing is involved, and checks whether the timing fits this host.
     pub(crate) fn poll_timing(
         &mut self,
         cx: &mut Context<'_>,
@@ -118,11 +151,16 @@ impl Pace {
         if !self.limit.is_idle(quorum.leases.grant_allowance()) {
             changed = self.follow_timing(cx, settings, peers, quorum);
         }
+
         let is_duration = matches!(settings.config.timing, TimingProfile::Failover(_));
-        let misfit = is_duration.then(|| self.timing_status(peers).misfit()).flatten();
-        changed.and(Changed::STATE.when(core::mem::replace(&mut self.misfit, misfit) != misfit))
+        let misfit = if is_duration { self.timing_status(peers).misfit() } else { None };
+        let misfit_changed = misfit != self.misfit;
+        self.misfit = misfit;
+
+        changed.and(Changed::STATE.when(misfit_changed))
     }
 
+    /// The timing in use, with the longest recent stall and the longest round trip to a peer that is up.
     pub(crate) fn timing_status(&self, peers: &Peers) -> TimingStatus {
         let round_trip = peers.iter().filter(|(_, peer)| peer.up).map(|(_, peer)| peer.round_trip.time).max();
         TimingStatus::new(&self.timing, self.fence, self.stalls.longest(), round_trip.unwrap_or_default())
@@ -132,25 +170,32 @@ impl Pace {
     pub(crate) fn pending_warning(&self, quorum: &Quorum) -> Option<Warning> {
         let TimingProfile::Failover(active) = self.active else { return None };
         let wanted = self.limit.wanted();
-        (active < wanted && quorum.leases.lease_end().is_some())
-            .then(|| Warning::TimingPending { configured_ms: millis(wanted), active_ms: millis(active) })
+        if active >= wanted || quorum.leases.lease_end().is_none() {
+            return None;
+        }
+        Some(Warning::TimingPending { configured_ms: millis(wanted), active_ms: millis(active) })
     }
 
-    /// Whether this node may be serving beside a partner that it does not hear.
+    /// Whether this node is in a pair, and has not heard its partner for a lease. Both may be serving then.
     pub(crate) fn is_apart(&self, cx: &Context<'_>, quorum: &Quorum) -> bool {
+        if quorum.mode() != Mode::Pair {
+            return false;
+        }
+
         let leases = &quorum.leases;
-        let is_silent =
-            |other| leases.silence(cx.now, other).is_none_or(|silence| silence >= self.timing.lease);
-        quorum.mode() == Mode::Pair && leases.others().any(is_silent)
+        leases
+            .others()
+            .any(|partner| leases.silence(cx.now, partner).is_none_or(|silence| silence >= self.timing.lease))
     }
 
-    /// The lease has ended before an input that was so `late`. Reports a stall if that explains it.
+    /// Reports a stall if one explains why the lease has ended. `late` is how long the current input was overdue.
     #[inline(never)]
     pub(crate) fn lease_lapsed(&mut self, cx: &mut Context<'_>, late: Duration) -> Changed {
         let tolerated = self.fence.tolerated_stall(&self.timing);
         if late <= tolerated {
             return Changed::NOTHING;
         }
+
         self.last_stall = Some(Stall { ended: cx.now.0, length: late.0, tolerated: tolerated.0 });
         cx.notice(Notice::Stalled { length: late, tolerated });
         Changed::STATE
@@ -160,7 +205,7 @@ impl Pace {
         self.last_stall
     }
 
-    /// An input was handled so much later than a heartbeat was due.
+    /// Records that an input was handled `late` after a heartbeat was due.
     #[inline]
     pub(crate) fn record_stall(&mut self, now: Instant, late: Duration) {
         self.stalls.record(now, late);
@@ -183,18 +228,23 @@ impl Pace {
 }
 
 impl Quorum {
-    /// The longest timing that this node, a majority and every voter that is up offer. A voter that is down counts with its
-    /// last offer, since a long timing is meant to outlast its silence.
-    fn agreed_limit(&self, own: Duration, peers: &Peers) -> Duration {
-        let leases = &self.leases;
-        let voters =
-            || peers.iter().map(|(_, peer)| peer).filter(|peer| leases.voters().contains(&peer.member));
-        let mut offers: Vec<Duration> = voters().map(|peer| peer.grant_limit.offered).chain([own]).collect();
+    /// The longest failover time that this node, a majority, and every voter that is up offer.
+    fn agreed_limit(&self, own_offer: Duration, peers: &Peers) -> Duration {
+        let mut offers = Vec::new();
+        let mut lowest_running = own_offer;
+        for (_, peer) in peers.iter() {
+            if self.leases.voters().contains(&peer.member) {
+                // A voter that is down counts with its last offer, since a long timing is meant to outlast its silence.
+                offers.push(peer.grant_limit.offered);
+                if peer.up {
+                    lowest_running = lowest_running.min(peer.grant_limit.offered);
+                }
+            }
+        }
+        offers.push(own_offer);
+
         offers.sort_unstable();
-        let majority = offers.iter().rev().nth(leases.quorum() - 1).copied().unwrap_or_default();
-        voters()
-            .filter(|peer| peer.up)
-            .map(|peer| peer.grant_limit.offered)
-            .fold(own.min(majority), Duration::min)
+        let offered_by_majority = offers.into_iter().nth_back(self.leases.quorum() - 1).unwrap_or_default();
+        lowest_running.min(offered_by_majority)
     }
 }
