@@ -1,6 +1,6 @@
 """A model of core/cluster/src/quorum/permits.rs, and the invariants from which "one holder" follows.
 
-There is no leader, term or assignment: any daemon may ask for the address at any time. A message that was sent may arrive
+There is no leader, term or assignment: any daemon may request the address at any time. A message that was sent may arrive
 at any later time, repeatedly, or never. One address stands for all. Voters, daemons and heartbeats are uninterpreted sorts,
 so there may be any number of them. Times are real numbers on one true clock; prove.py has the lemma that allows this.
 
