@@ -1,13 +1,29 @@
-//! When a node of a pair may acquire an address. The rule trusts no leader, since each node may be one.
+//! When a node of a pair may acquire an address. This rule prevents split brain between two nodes.
 //!
-//! An assigned address is acquired in one of two ways:
+//! A node is *apart* once heartbeats have not passed in both directions for one *grant*, which is the longest time for
+//! which a node may serve without renewing its lease. It then leads itself. Since each node may be a leader, an assignment
+//! is not enough. A node acquires an assigned address in one of two ways:
 //!
-//! - **With consent.** The partner's heartbeat echoes a recent one that named the address, and does not name it itself.
-//! - **After notice.** This node's beacons have wanted the address for a while, and neither a beacon nor the last heartbeat
-//!   of the partner has named it for one grant. Where beacons have never passed, the [track record](super::track_record)
-//!   rules that out for some addresses.
+//! - **With consent.** Each heartbeat *echoes* the number of the last one from the other node. The partner has echoed a
+//!   recent heartbeat that named the address, and does not name the address itself.
+//! - **After notice.** This node's beacons have marked the address as wanted for [`Times::notice`], and nothing *blocks*
+//!   it. A beacon or heartbeat of the partner blocks the addresses that it names, with their groups, for one grant. Where
+//!   beacons have never passed, the [track record](super::track_record) rules this way out for some addresses.
 //!
-//! `docs/development/beacons.md` explains why that is safe. `tests/simulation/leases/pair_rule.rs` checks this file.
+//! # Why only one node holds an address
+//!
+//! 1. Both nodes name an address before they take it, so the later one hears the earlier one during its notice. If both
+//!    want it at once, the higher node address gives way ([`PairRule::hear`]).
+//! 2. A node extends its fence only after it has sent a beacon ([`PairRule::confirm`]). So each block outlasts the lease
+//!    of the holder that has caused it.
+//! 3. Consent expires at least one notice before the block that the echoed heartbeat has caused at the partner. So this
+//!    node's beacons continue that block in time.
+//! 4. A node that may have missed beacons blocks the addresses for itself for one grant ([`PairRule::listen`]).
+//!
+//! If heartbeats and beacons are both lost, both nodes can hold an address. That is a *conflict*, and one of the nodes ends
+//! it as soon as beacons pass again.
+//!
+//! `docs/development/beacons.md` has the details. `tests/simulation/leases/pair_rule.rs` model-checks this file.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -22,7 +38,7 @@ use standin_leases::{Plant, Plants};
 use super::frame::{Fitness, Mark};
 use super::pair_slot::{Conflict, LinkState, Slot};
 
-/// The notice at `timing = "normal"` and longer ones.
+/// The notice at `timing = "normal"` and slower timings. Faster timings shorten it in proportion to their lease.
 pub(super) const NOTICE: Duration = Duration::from_millis(100);
 
 /// The intervals of the rule.
@@ -30,49 +46,58 @@ pub(super) const NOTICE: Duration = Duration::from_millis(100);
 pub struct Times {
     /// This node's grant.
     pub grant: Duration,
-    /// For how long an address is wanted before it is acquired; zero without beacons.
+    /// How long beacons must want an address before it is acquired; zero without beacons.
     pub notice: Duration,
-    /// The interval between beacons meanwhile.
+    /// The interval between beacons during a notice.
     pub repeat: Duration,
-    /// For how long after a heartbeat was sent its echo counts. With the notice, this is less than the grant.
+    /// For how long after a heartbeat was sent its echo counts. This and the notice add up to less than the grant.
     pub consent: Duration,
 }
 
 impl Times {
     pub(super) fn of(timing: &Timing, has_beacons: bool) -> Self {
-        let notice = NOTICE.min(Duration(NOTICE.0 * timing.lease.0 / Timing::NORMAL.lease.0));
+        let scaled_notice = Duration(NOTICE.0 * timing.lease.0 / Timing::NORMAL.lease.0);
         Self {
             grant: timing.grant(),
-            notice: notice.times(has_beacons.into()),
+            notice: if has_beacons { NOTICE.min(scaled_notice) } else { Duration::ZERO },
             repeat: timing.retry.min(Timing::NORMAL.retry),
             consent: Duration(timing.lease.0 * 4 / 5),
         }
     }
+
+    fn has_beacons(&self) -> bool {
+        self.notice > Duration::ZERO
+    }
+
+    /// When a notice has to begin in order to be over by `end`.
+    const fn notice_start(&self, end: Instant) -> Instant {
+        Instant(end.0.saturating_sub(self.notice.0 + self.repeat.0))
+    }
 }
 
-/// What the leases know now.
+/// What the rule needs to know of the leases.
 #[derive(Clone, Copy, Debug)]
 pub struct Situation {
-    /// The intervals.
+    /// The intervals of the rule.
     pub times: Times,
     /// From when on this node leads itself, unless heartbeats pass in both directions before.
     pub apart_at: Instant,
-    /// The number of the last heartbeat that did not name all assigned addresses.
+    /// The number of this node's last heartbeat that did not name all assigned addresses.
     pub assigned_after: u64,
 }
 
-/// What the caller has to do.
+/// What the caller has to do after a [poll](PairRule::poll).
 #[derive(Debug, Default)]
 pub struct Steps {
-    /// Acquire these.
+    /// The addresses to acquire.
     pub acquire: Vec<IpAddr>,
-    /// Release these, although they are assigned.
+    /// The addresses to release, although they are assigned.
     pub release: Vec<IpAddr>,
-    /// Those among them that the partner holds or stands by for.
+    /// The released addresses that the partner holds or stands by for.
     pub yielded: Vec<IpAddr>,
-    /// Announce these again: the partner has or had them too.
+    /// The addresses to announce again, because the partner has or had them too.
     pub announce: Vec<IpAddr>,
-    /// The partner has begun or ceased to serve these.
+    /// The addresses that the partner has begun or ceased to serve.
     pub partner_changed: Vec<IpAddr>,
     /// Deliver all beacons that have arrived, then call [`PairRule::flushed`].
     pub flush: bool,
@@ -80,7 +105,7 @@ pub struct Steps {
     pub changed: bool,
 }
 
-/// What a beacon of the partner says beside its addresses.
+/// What a beacon of the partner states beside its addresses.
 #[derive(Clone, Copy, Debug)]
 pub struct Heard {
     /// The partner's grant.
@@ -89,15 +114,54 @@ pub struct Heard {
     pub is_mutual: bool,
 }
 
+/// Addresses that move together, each with its state.
 type Group = Vec<(IpAddr, Slot)>;
 
-/// Until when the partner counts as a better holder of a group. It need not be heard where this node is cut off.
-fn partner_is_better_until(group: &Group, own: Fitness) -> Instant {
-    let until = |(_, slot): &(IpAddr, Slot)| {
-        if slot.partner_fitness > own { slot.partner_stands_by_until } else { Instant::START }
-    };
-    let on_each_link = group.iter().filter(|(_, slot)| !slot.link.is_demoted).map(until).min();
-    on_each_link.or_else(|| group.iter().map(until).max()).unwrap_or(Instant::START)
+/// Where the slot of an address is: `groups[group][place]`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Position {
+    group: usize,
+    place: usize,
+}
+
+/// A heartbeat of this node that the partner has echoed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Echo {
+    number: u64,
+    sent_at: Instant,
+}
+
+/// Beacons that have been handed to the host, which may not have sent them yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Unconfirmed {
+    handed_over_at: Instant,
+    /// The end of the lease at that time.
+    lease_end: Option<Instant>,
+}
+
+/// What one poll has found to be true of all addresses of a group.
+struct GroupVerdict {
+    /// This node is apart, so it leads itself.
+    is_apart: bool,
+    /// The partner has recently echoed a heartbeat that named all assigned addresses.
+    has_consent: bool,
+    /// The partner's daemon has died after a recent echo, so its addresses need no notice.
+    is_vacated: bool,
+    /// The end of the last block on any address of the group.
+    blocked_until: Instant,
+    /// When this node begins to give notice, even without an assignment.
+    wants_from: Instant,
+    /// This node leaves the group to its partner.
+    gives_way: bool,
+    /// This node must not hold the group, because it gives way or cannot keep its partner blocked.
+    must_release: bool,
+    /// Since when this node has held any address of the group, or else now.
+    held_since: Instant,
+    /// How well this node could serve the group.
+    fitness: Fitness,
 }
 
 /// One node's state.
@@ -106,37 +170,43 @@ fn partner_is_better_until(group: &Group, own: Fitness) -> Instant {
 pub struct PairRule {
     /// This node has the lower node address, and wins ties.
     is_lower: bool,
+    /// The bugs that a test has planted; none in production.
     plants: Plants,
     groups: Vec<Group>,
-    /// Each address's group, and its place in that.
-    index: SortedMap<IpAddr, (usize, usize)>,
-    /// What the partner's last heartbeat has named, and until when that blocks.
+    index: SortedMap<IpAddr, Position>,
+    /// The addresses that the partner's last heartbeat has named.
     claims: Addresses,
+    /// Until when `claims` blocks.
     claimed_until: Instant,
     /// This node has listened after a stall, and has had no heartbeat or beacon of the partner since.
     #[cfg_attr(feature = "serde", serde(default))]
     has_listened: bool,
-    /// The number of this node's heartbeat that it has echoed, and when that was sent.
-    echo: Option<(u64, Instant)>,
+    /// The echo in the partner's last heartbeat.
+    echo: Option<Echo>,
+    /// The daemon that sent that heartbeat has died.
     partner_is_dead: bool,
-    /// Checks move no address.
+    /// The cluster is paused, so checks move no address.
     #[cfg_attr(feature = "serde", serde(default))]
     is_paused: bool,
-    /// All beacons that had arrived by then have been heard.
+    /// All beacons that had arrived by this time have been heard.
     flushed_at: Instant,
+    /// When the flush that is under way was requested.
     flushing: Option<Instant>,
-    /// When beacons were last handed to the host, and the lease's end then; until a later input shows that they are sent.
-    unconfirmed: Option<(Instant, Option<Instant>)>,
+    /// The last beacons, until a later input shows that the host has sent them.
+    unconfirmed: Option<Unconfirmed>,
     /// The end of the last lease whose beacon is known to have been sent in time.
     fence_end: Option<Instant>,
-    /// Whether some address is assigned but not acquired, and whether some notice is running.
+    /// Some address is assigned but not acquired.
     is_waiting: bool,
+    /// The notice for some address is running.
     gives_notice: bool,
     /// Nothing is to be done until the lists change, or the partner falls silent.
     is_idle: bool,
+    /// When the next poll has to visit the addresses.
     due: Instant,
 }
 
+// Inputs from this node's own configuration and state.
 impl PairRule {
     /// A node without addresses. `is_lower`: its node address is lower than its partner's.
     #[must_use]
@@ -144,90 +214,106 @@ impl PairRule {
         Self { is_lower, plants, ..Self::default() }
     }
 
-    /// Sets the addresses, by group. The caller must [`listen`](Self::listen) for new ones.
+    /// Sets the addresses, by group. Known ones keep their state. The caller must [`listen`](Self::listen) for new ones.
     pub fn configure(&mut self, groups: Vec<Vec<IpAddr>>) {
-        let with_slot = |address| (address, self.slot(address).cloned().unwrap_or_default());
-        self.groups = groups.into_iter().map(|group| group.into_iter().map(with_slot).collect()).collect();
-        let places = self.groups.iter().enumerate().flat_map(|(group, all)| {
-            all.iter().enumerate().map(move |(place, (address, _))| (*address, (group, place)))
+        self.groups = groups.into_iter().map(|addresses| self.with_slots(addresses)).collect();
+
+        let positions = self.groups.iter().enumerate().flat_map(|(group, slots)| {
+            slots.iter().enumerate().map(move |(place, (address, _))| (*address, Position { group, place }))
         });
-        self.index = places.collect();
+        self.index = positions.collect();
     }
 
-    /// This node may have missed beacons, so it treats `these` addresses as the partner's.
-    pub fn listen(&mut self, until: Instant, these: impl Fn(IpAddr) -> bool) {
-        if !self.plants.has(Plant::PairDoesNotListen) {
-            let slots = self.groups.iter_mut().flatten().filter(|(address, _)| these(*address));
-            slots.for_each(|(_, slot)| slot.block(until, until));
-            self.due = Instant::START;
+    fn with_slots(&self, addresses: Vec<IpAddr>) -> Group {
+        addresses
+            .into_iter()
+            .map(|address| (address, self.slot(address).cloned().unwrap_or_default()))
+            .collect()
+    }
+
+    /// Blocks the affected addresses as if the partner held them, because this node may have missed beacons.
+    pub fn listen(&mut self, until: Instant, is_affected: impl Fn(IpAddr) -> bool) {
+        if self.plants.has(Plant::PairDoesNotListen) {
+            return;
         }
+
+        for (address, slot) in self.groups.iter_mut().flatten() {
+            if is_affected(*address) {
+                slot.block(until, until);
+            }
+        }
+        self.due = Instant::START;
     }
 
-    /// This node has stalled, and may have lost a renewal of the partner, so it listens. It does that only once for each
-    /// silence of the partner, or an overloaded node would never take over.
+    /// Blocks all addresses, because this node has stalled and may have lost a renewal of the partner.
+    ///
+    /// This happens only once for each silence of the partner, or an overloaded node would never take over.
     pub fn listen_after_stall(&mut self, until: Instant) {
         if self.has_listened || self.plants.has(Plant::StallCountsAsSilence) {
             return;
         }
-        self.has_listened = true;
-        self.groups.iter_mut().flatten().for_each(|(_, slot)| slot.block(until, until));
-        self.due = Instant::START;
-    }
 
-    /// A beacon of the partner has ended its silence, even if it names no address.
-    pub const fn hear_beacon(&mut self) {
-        self.has_listened = false;
+        self.has_listened = true;
+        for (_, slot) in self.groups.iter_mut().flatten() {
+            slot.block(until, until);
+        }
+        self.due = Instant::START;
     }
 
     /// Follows for which addresses no interface has a carrier.
     pub(super) fn follow_carriers(&mut self, lacks_carrier: impl Fn(IpAddr) -> bool) {
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            if core::mem::replace(&mut slot.lacks_carrier, lacks_carrier(*address)) != slot.lacks_carrier {
-                (self.is_idle, self.due) = (false, Instant::START);
-            }
-        }
+        self.update_flags(|slot| &mut slot.lacks_carrier, lacks_carrier);
     }
 
     /// Follows which addresses this node has to leave to hosts other than its partner, even with the partner's consent.
     pub(super) fn follow_rivals(&mut self, barred: &Addresses) {
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            if core::mem::replace(&mut slot.is_barred, barred.contains(address)) != slot.is_barred {
-                (self.is_idle, self.due) = (false, Instant::START);
-            }
-        }
+        self.update_flags(|slot| &mut slot.is_barred, |address| barred.contains(&address));
     }
 
-    /// Follows which addresses no notice frees.
+    /// Follows which addresses need consent, because no notice frees them.
     pub(super) fn follow_withheld(&mut self, withheld: &Addresses) {
+        self.update_flags(|slot| &mut slot.is_withheld, |address| withheld.contains(&address));
+    }
+
+    /// Sets one flag in every slot. If any has changed, the next poll decides again.
+    fn update_flags(&mut self, flag_of: impl Fn(&mut Slot) -> &mut bool, value_for: impl Fn(IpAddr) -> bool) {
         for (address, slot) in self.groups.iter_mut().flatten() {
-            if core::mem::replace(&mut slot.is_withheld, withheld.contains(address)) != slot.is_withheld {
-                (self.is_idle, self.due) = (false, Instant::START);
+            let flag = flag_of(slot);
+            let value = value_for(*address);
+            if *flag != value {
+                *flag = value;
+                self.is_idle = false;
+                self.due = Instant::START;
             }
         }
     }
 
-    /// Follows what the gateways have decided. If those of a group disagree about its keeper, none counts.
+    /// Follows what the gateways of the addresses' links have decided.
     pub(super) fn follow_links(&mut self, state_of: impl Fn(IpAddr) -> LinkState) {
         for group in &mut self.groups {
-            group.iter_mut().for_each(|(address, slot)| slot.link = state_of(*address));
-            let verdicts = || group.iter().filter_map(|(_, slot)| slot.link.partner_keeps);
-            let agreed = verdicts().min().filter(|it| verdicts().max() == Some(*it));
-            group.iter_mut().for_each(|(_, slot)| slot.link.partner_keeps = agreed);
+            for (address, slot) in group.iter_mut() {
+                slot.link = state_of(*address);
+            }
+
+            // A group moves as a whole, so no verdict counts if its gateways disagree about the keeper.
+            let mut verdicts = group.iter().filter_map(|(_, slot)| slot.link.partner_keeps);
+            let first = verdicts.next();
+            let agreed = if verdicts.all(|verdict| Some(verdict) == first) { first } else { None };
+            for (_, slot) in group {
+                slot.link.partner_keeps = agreed;
+            }
         }
         self.due = Instant::START;
     }
 
-    pub(super) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
-        self.slot(address)?.link.partner_keeps
-    }
-
     pub(super) const fn follow_pause(&mut self, is_paused: bool) {
-        if core::mem::replace(&mut self.is_paused, is_paused) != is_paused {
+        if self.is_paused != is_paused {
+            self.is_paused = is_paused;
             self.due = Instant::START;
         }
     }
 
-    /// Takes in which addresses failed weighted checks would cost this node. To be called before [`follow`](Self::follow).
+    /// Follows which addresses failed weighted checks would cost this node. To be called before [`follow`](Self::follow).
     pub fn follow_weights(&mut self, outweighed: &Addresses) {
         for (address, slot) in self.groups.iter_mut().flatten() {
             slot.is_outweighed = outweighed.contains(address);
@@ -235,6 +321,9 @@ impl PairRule {
     }
 
     /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
+    ///
+    /// `serves` tests whether the leases have admitted an address, and `still_answers` whether the host answers for an
+    /// address that it is releasing.
     pub fn follow(
         &mut self,
         now: Instant,
@@ -243,41 +332,65 @@ impl PairRule {
         still_answers: impl Fn(IpAddr) -> bool,
     ) {
         for (address, slot) in self.groups.iter_mut().flatten() {
-            (slot.is_assigned, slot.is_leaving) =
-                (lists.holds.contains(address), lists.leaving.contains(address));
+            slot.is_assigned = lists.holds.contains(address);
+            slot.is_leaving = lists.leaving.contains(address);
             slot.still_answers = (slot.is_assigned || slot.is_leaving) && still_answers(*address);
             slot.offer = lists.rank(*address);
             slot.is_retried = slot.offer.is_impaired() && lists.coming.contains(address);
-            if serves(*address) != slot.held_since().is_some() {
-                (slot.mark, slot.wanted_since) = (serves(*address).then_some(Mark::Held(now)), None);
+
+            // The leases can change what this node holds without the rule, for example when the lease ends.
+            let is_served = serves(*address);
+            if is_served != slot.is_held() {
+                slot.mark = is_served.then_some(Mark::Held(now));
+                slot.wanted_since = None;
             }
         }
-        (self.is_idle, self.due) = (false, Instant::START);
+        self.is_idle = false;
+        self.due = Instant::START;
     }
+}
 
-    /// Takes in the partner's newest heartbeat: its lists if they have changed, and which heartbeat it echoes. Returns
-    /// whether it names a new address, for which the partner awaits consent.
+// Inputs from the partner.
+impl PairRule {
+    /// Takes in the partner's newest heartbeat, which blocks the addresses that it names `until` the given time.
+    ///
+    /// `lists` is given if the partner's lists have changed. `echo` is the number of the echoed heartbeat of this node, and
+    /// when that was sent. Returns whether the partner names a new address, for which it awaits consent.
     pub fn hear_heartbeat(
         &mut self,
         until: Instant,
         lists: Option<&Lists>,
         echo: Option<(u64, Instant)>,
     ) -> bool {
-        (self.claimed_until, self.echo) = (self.claimed_until.max(until), echo);
-        (self.partner_is_dead, self.due) = (false, Instant::START);
+        self.claimed_until = self.claimed_until.max(until);
+        self.echo = echo.map(|(number, sent_at)| Echo { number, sent_at });
+        self.partner_is_dead = false;
         self.has_listened = false;
-        let Some(Lists { holds, leaving, .. }) = lists else { return false };
-        let before = core::mem::replace(&mut self.claims, holds.clone());
-        self.claims.merge(leaving);
-        holds.iter().any(|address| !before.contains(address))
+        self.due = Instant::START;
+
+        let Some(lists) = lists else { return false };
+        let names_new_address = lists.holds.iter().any(|address| !self.claims.contains(address));
+        self.claims = lists.holds.clone();
+        // An address that is leaving may still answer at the partner.
+        self.claims.merge(&lists.leaving);
+        names_new_address
     }
 
-    /// The daemon that sent that heartbeat has died, and its addresses are silent. Its successor listens first, so for as
-    /// long as the echo counts, this is consent to everything.
+    /// The daemon that sent the partner's newest heartbeat has died, and its addresses are silent.
+    ///
+    /// Its successor listens first. So for as long as the last echo counts, this is consent to everything.
     pub fn partner_died(&mut self) {
         self.claims.clear();
-        self.groups.iter_mut().flatten().for_each(|(_, slot)| slot.partner_held.1 = Instant::START);
-        (self.partner_is_dead, self.due) = (true, Instant::START);
+        for (_, slot) in self.groups.iter_mut().flatten() {
+            slot.partner_held.until = Instant::START;
+        }
+        self.partner_is_dead = true;
+        self.due = Instant::START;
+    }
+
+    /// A beacon of the partner has ended its silence, even if it names no address.
+    pub const fn hear_beacon(&mut self) {
+        self.has_listened = false;
     }
 
     /// Takes in one address of the partner's beacon. Returns whether to reply at once.
@@ -286,70 +399,125 @@ impl PairRule {
         now: Instant,
         (address, mark): (IpAddr, Mark<Duration>),
         heard: Heard,
-        it: &Situation,
+        situation: &Situation,
     ) -> bool {
-        let Some(&(group, place)) = self.index.get(&address) else { return false };
-        let is_alone = self.groups[group].len() == 1;
-        let is_apart = now >= it.apart_at;
-        let is_believed = self.believes_conflict(address, is_apart);
-        let (slot, grant) = (&mut self.groups[group][place].1, heard.grant.max(it.times.grant));
-        // What only extends a time can wait for the timer: a poll visits every address.
-        let is_routine = match mark {
+        let Some(&position) = self.index.get(&address) else { return false };
+
+        // A poll visits every address, so a mark that only extends a time waits for the timer.
+        if !self.is_routine(now, position, mark, heard) {
+            self.due = Instant::START;
+        }
+
+        let longer_grant = heard.grant.max(situation.times.grant);
+        match mark {
+            Mark::Held(age) => {
+                let slot = self.slot_mut(position);
+                slot.block(now + heard.grant, now + longer_grant);
+                slot.record_partner_hold(now, age, heard.grant);
+
+                self.believes_conflict(address, now >= situation.apart_at)
+                    && self.hear_conflict(now, position, age, heard, situation)
+            }
+            Mark::Wanted => self.hear_wanted(position, now + heard.grant, now + longer_grant),
+            Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired => {
+                // A partner that does not hear this node would not learn that it has been left the address.
+                if heard.is_mutual
+                    && let Some(fitness) = mark.fitness()
+                {
+                    let slot = self.slot_mut(position);
+                    slot.partner_stands_by_until = now + longer_grant;
+                    slot.partner_fitness = fitness;
+                }
+                false
+            }
+            Mark::Asked => false,
+        }
+    }
+
+    /// Whether a mark of the partner leaves the last poll's decisions as they are.
+    fn is_routine(&self, now: Instant, position: Position, mark: Mark<Duration>, heard: Heard) -> bool {
+        let group = &self.groups[position.group];
+        let (_, slot) = &group[position.place];
+        match mark {
             Mark::Held(_) => {
-                slot.partner_serves && slot.mark.is_none_or(|own| own.fitness().is_some()) && !slot.is_free
+                let only_stands_by = slot.mark.is_none_or(|own_mark| own_mark.fitness().is_some());
+                slot.partner_serves && only_stands_by && !slot.is_free
             }
             Mark::Wanted => {
-                is_alone && !slot.partner_serves && slot.conflict.is_none() && slot.held_since().is_some()
+                let is_sole_holder = slot.is_held() && !slot.partner_serves && slot.conflict.is_none();
+                group.len() == 1 && is_sole_holder
             }
             Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired => {
-                now < slot.partner_stands_by_until && Some(slot.partner_fitness) == mark.fitness()
-                    || !heard.is_mutual
+                let is_known =
+                    now < slot.partner_stands_by_until && Some(slot.partner_fitness) == mark.fitness();
+                is_known || !heard.is_mutual
             }
             Mark::Asked => true,
-        };
-        self.due = if is_routine { self.due } else { Instant::START };
-        match mark {
-            Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired | Mark::Asked => {
-                if let Some(fitness) = mark.fitness().filter(|_| heard.is_mutual) {
-                    (slot.partner_stands_by_until, slot.partner_fitness) = (now + grant, fitness);
-                }
-            }
-            Mark::Wanted if self.plants.has(Plant::WantsBlockNothing) => {}
-            Mark::Wanted => {
-                slot.block(now + heard.grant, if self.is_lower { Instant::START } else { now + grant });
-                slot.partner_held.1 = Instant::START;
-                return slot.held_since().is_some();
-            }
-            Mark::Held(age) => {
-                slot.block(now + heard.grant, now + grant);
-                // An address has no age until the partner serves it. Before that it counts only as a conflict.
-                if age > Duration::ZERO {
-                    slot.partner_held = (now, now + heard.grant);
-                } else if slot.held_since().is_some() || slot.still_answers {
-                    slot.partner_held = (Instant::START, now + heard.grant);
-                }
-                let Some(since) = slot.held_since().filter(|_| is_believed) else { return false };
-                let own = now.since(since);
-                let is_junior = if age.0.abs_diff(own.0) > grant.0 { own < age } else { !self.is_lower };
-                let is_junior = slot.link.partner_keeps.unwrap_or(is_junior);
-                let announce_at = if is_junior { Instant::NEVER } else { now + it.times.repeat };
-                let is_new = slot.conflict.is_none();
-                let conflict =
-                    slot.conflict.get_or_insert(Conflict { announce_at, mutual_since: None, is_lost: false });
-                conflict.mutual_since = conflict.mutual_since.or(Some(now)).filter(|_| heard.is_mutual);
-                // A single beacon may be a late one. While heartbeats seem to pass, the leader gets time for two of them,
-                // because it may choose the other holder.
-                let delay = if is_apart { it.times.repeat } else { it.times.notice.times(2) };
-                // If both count themselves as senior, the higher node gives up.
-                conflict.is_lost =
-                    conflict.mutual_since.map(|since| now.since(since)).is_some_and(|lasted| {
-                        is_junior && lasted >= delay || !self.is_lower && lasted >= grant.times(2)
-                    }) && !self.plants.has(Plant::BothHoldersStay);
-                self.is_idle = false;
-                return is_new || heard.is_mutual;
-            }
         }
-        false
+    }
+
+    /// The partner wants an address. Returns whether this node holds it, and so has to object.
+    fn hear_wanted(&mut self, position: Position, blocked_until: Instant, defers_until: Instant) -> bool {
+        if self.plants.has(Plant::WantsBlockNothing) {
+            return false;
+        }
+
+        // If both nodes want the address, both are blocked. Only the higher one stops wanting it, so that the block at the
+        // lower one runs out.
+        let defers_until = if self.is_lower { Instant::START } else { defers_until };
+        let slot = self.slot_mut(position);
+        slot.block(blocked_until, defers_until);
+        slot.partner_held.until = Instant::START;
+        slot.is_held()
+    }
+
+    /// The partner holds an address. If this node does too, decides whether this node has lost the conflict.
+    ///
+    /// Returns whether to reply at once, so that the partner learns of the conflict.
+    fn hear_conflict(
+        &mut self,
+        now: Instant,
+        position: Position,
+        partner_age: Duration,
+        heard: Heard,
+        situation: &Situation,
+    ) -> bool {
+        let (_, slot) = &mut self.groups[position.group][position.place];
+        let Some(held_since) = slot.held_since() else { return false };
+        let times = &situation.times;
+        let longer_grant = heard.grant.max(times.grant);
+
+        // The gateway decides who yields. Failing that, the younger holder does, or the higher node if the ages are close.
+        let own_age = now.since(held_since);
+        let is_junior = match slot.link.partner_keeps {
+            Some(partner_keeps) => partner_keeps,
+            None if partner_age.0.abs_diff(own_age.0) > longer_grant.0 => own_age < partner_age,
+            None => !self.is_lower,
+        };
+
+        let is_new = slot.conflict.is_none();
+        let announce_at = if is_junior { Instant::NEVER } else { now + times.repeat };
+        let conflict =
+            slot.conflict.get_or_insert(Conflict { announce_at, mutual_since: None, is_lost: false });
+
+        // A node yields only while beacons pass in both directions. Otherwise it may be the only one that clients reach.
+        if heard.is_mutual {
+            let lasted = now.since(*conflict.mutual_since.get_or_insert(now));
+            // A single beacon may be a late one. While heartbeats seem to pass, the leader gets time for two of them,
+            // because it may choose the other holder.
+            let delay = if now >= situation.apart_at { times.repeat } else { times.notice.times(2) };
+            let loses_as_junior = is_junior && lasted >= delay;
+            // If both count themselves as senior, the higher node gives up.
+            let loses_stalemate = !self.is_lower && lasted >= longer_grant.times(2);
+            conflict.is_lost =
+                (loses_as_junior || loses_stalemate) && !self.plants.has(Plant::BothHoldersStay);
+        } else {
+            conflict.mutual_since = None;
+            conflict.is_lost = false;
+        }
+
+        self.is_idle = false;
+        is_new || heard.is_mutual
     }
 
     /// Whether beacons can show that both nodes hold an address. While heartbeats pass, the last one has to name it too, so
@@ -357,174 +525,284 @@ impl PairRule {
     fn believes_conflict(&self, address: IpAddr, is_apart: bool) -> bool {
         is_apart || self.claims.contains(&address)
     }
+}
 
+// Inputs from the host, which sends and receives the beacons.
+impl PairRule {
     /// Beacons with the current [`marks`](Self::marks) have been handed to the host. Each heartbeat needs that.
     pub fn sending(&mut self, now: Instant, lease_end: Option<Instant>) {
-        self.unconfirmed = Some((now, lease_end));
+        self.unconfirmed = Some(Unconfirmed { handed_over_at: now, lease_end });
+
+        // A renewal has to wait for `confirm`. The first lease renews nothing.
         if self.fence_end.is_none() || self.plants.has(Plant::LateBeaconRenews) {
             self.fence_end = lease_end;
         }
     }
 
-    /// To be called first with each input, when the host has sent the beacons. Returns when the lease has ended, if it has:
-    /// its renewal does not count if the beacon may have left later than that.
+    /// Extends the fence, now that the host has sent the last beacons. To be called first with each input.
+    ///
+    /// If the fence has closed meanwhile, returns when it did. The caller must then end the lease: the beacons may have left
+    /// after the partner's block had run out, so their renewal does not count.
     pub fn confirm(&mut self, now: Instant) -> Option<Instant> {
-        if let Some(end) = self.fence_end.take_if(|end| now >= *end) {
+        if let Some(end) = self.fence_end
+            && now >= end
+        {
+            self.fence_end = None;
             self.unconfirmed = None;
             return Some(end);
         }
-        (_, self.fence_end) = self.unconfirmed.take_if(|(at, _)| now > *at)?;
-        if self.gives_notice {
-            for (_, slot) in
-                self.groups.iter_mut().flatten().filter(|(_, slot)| slot.mark == Some(Mark::Wanted))
-            {
-                slot.wanted_since.get_or_insert(now);
+
+        // Only an input with a later time shows that the host has carried out the jobs of the earlier one.
+        if let Some(sent) = self.unconfirmed.take_if(|beacons| now > beacons.handed_over_at) {
+            self.fence_end = sent.lease_end;
+            if self.gives_notice {
+                self.start_notices(now);
             }
-            self.due = Instant::START;
         }
         None
     }
 
-    /// The flush that [`Steps::flush`] has asked for is complete.
-    pub fn flushed(&mut self) {
-        (self.flushed_at, self.due) = (self.flushing.take().unwrap_or(self.flushed_at), Instant::START);
+    /// A notice counts from the time by which its first beacon is known to have been sent.
+    fn start_notices(&mut self, now: Instant) {
+        for (_, slot) in self.groups.iter_mut().flatten() {
+            if slot.mark == Some(Mark::Wanted) && slot.wanted_since.is_none() {
+                slot.wanted_since = Some(now);
+            }
+        }
+        self.due = Instant::START;
     }
 
-    /// Decides what is due.
-    pub fn poll(&mut self, now: Instant, it: &Situation) -> Steps {
-        let (mut steps, doubt) = (Steps::default(), notice_begins(it.apart_at, &it.times));
-        if it.times.notice == Duration::ZERO {
-            (self.flushed_at, self.unconfirmed, self.fence_end) = (now, None, None);
+    /// The flush that [`Steps::flush`] has asked for is complete.
+    pub fn flushed(&mut self) {
+        if let Some(requested_at) = self.flushing.take() {
+            self.flushed_at = requested_at;
         }
-        if self.is_idle && now < doubt {
-            self.due = doubt;
-        } else if self.is_idle || now >= self.due {
-            (self.is_waiting, self.gives_notice, self.due) = (false, false, Instant::NEVER);
-            let mut groups = core::mem::take(&mut self.groups);
-            groups.iter_mut().for_each(|group| self.poll_group(now, group, it, &mut steps));
-            self.groups = groups;
-            self.wake_at(now, [doubt, it.apart_at]);
-            let needs_polls = |(_, slot): &(IpAddr, Slot)| {
-                slot.conflict.is_some() || slot.lacks_carrier && slot.held_since().is_some()
-            };
-            self.is_idle = now < doubt && !self.is_waiting && !self.groups.iter().flatten().any(needs_polls);
-            steps.flush &= self.flushing.is_none();
-            self.flushing = self.flushing.or(steps.flush.then_some(now));
+        self.due = Instant::START;
+    }
+}
+
+// The decision.
+impl PairRule {
+    /// Decides which addresses to acquire and release, and what this node's beacons say.
+    pub fn poll(&mut self, now: Instant, situation: &Situation) -> Steps {
+        // Without beacons there is nothing to flush or to confirm.
+        if !situation.times.has_beacons() {
+            self.flushed_at = now;
+            self.unconfirmed = None;
+            self.fence_end = None;
+        }
+
+        // A notice begins before this node is apart, so that it adds nothing to a failover.
+        let notice_start = situation.times.notice_start(situation.apart_at);
+        let mut steps = Steps::default();
+        if self.is_idle && now < notice_start {
+            self.due = notice_start;
+            return steps;
+        }
+        if !self.is_idle && now < self.due {
+            return steps;
+        }
+
+        // The addresses set these three again.
+        self.is_waiting = false;
+        self.gives_notice = false;
+        self.due = Instant::NEVER;
+
+        let mut groups = core::mem::take(&mut self.groups);
+        for group in &mut groups {
+            self.poll_group(now, group, situation, &mut steps);
+        }
+        self.groups = groups;
+
+        self.wake_at(now, notice_start);
+        self.wake_at(now, situation.apart_at);
+        self.is_idle = now < notice_start
+            && !self.is_waiting
+            && !self.groups.iter().flatten().any(|(_, slot)| slot.needs_polls());
+
+        // Only one flush runs at a time.
+        if self.flushing.is_some() {
+            steps.flush = false;
+        } else if steps.flush {
+            self.flushing = Some(now);
         }
         steps
     }
 
-    fn poll_group(&mut self, now: Instant, group: &mut Group, it: &Situation, steps: &mut Steps) {
-        let slots = || group.iter().map(|(_, slot)| slot);
-        let is_claimed = group.iter().any(|(address, _)| self.claims.contains(address));
-        let is_blocked = is_claimed && !self.plants.has(Plant::ConsentBindsNobody);
-        let claimed_until = if is_blocked { self.claimed_until } else { Instant::START };
-        let blocked_until = slots().map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
-        let defers_until = slots().map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
-        let own = slots().map(|slot| Fitness::of(slot.offer, slot.is_outweighed)).min().unwrap_or_default();
-        let is_kept = self.is_paused && own >= Fitness::LastResort;
-        let stands_by_until = if is_kept { Instant::START } else { partner_is_better_until(group, own) };
-        let since = slots().filter_map(Slot::held_since).fold(now, Instant::min);
-        let is_apart = now >= it.apart_at;
-        let is_lost = group.iter().any(|(address, slot)| {
-            slot.conflict.is_some_and(|conflict| conflict.is_lost)
-                && self.believes_conflict(*address, is_apart)
-        });
-        let is_overtaken =
-            now < claimed_until && slots().any(|slot| slot.is_retried && slot.held_since().is_some());
-        let gives_way = is_lost || is_apart && (is_overtaken || now < stands_by_until);
-        let wants_from = notice_begins(it.apart_at.max(defers_until), &it.times);
-        let echo = self.echo.filter(|_| self.is_echoed(now, &it.times));
-        let has_consent = echo.is_some_and(|(number, _)| number > it.assigned_after);
-        let is_vacated = echo.is_some() && self.partner_is_dead;
-        self.wake_at(now, [wants_from, stands_by_until]);
-        // Without beacons only echoed heartbeats block the partner, and the kernel answers as soon as the carrier returns.
-        let lacks_carrier = it.times.notice > Duration::ZERO && slots().any(|slot| slot.lacks_carrier);
-        let yields = gives_way || lacks_carrier && echo.is_none();
-        if let Some((_, sent)) = echo.filter(|_| lacks_carrier && slots().any(|slot| slot.is_assigned)) {
-            self.wake_at(now, [sent + it.times.consent]);
-        }
+    fn poll_group(&mut self, now: Instant, group: &mut Group, situation: &Situation, steps: &mut Steps) {
+        let verdict = self.judge_group(now, group, situation);
 
         for (address, slot) in group {
             let before = (slot.mark, slot.is_free, slot.is_defended);
-            let was_held = slot.held_since().is_some();
-            let yields = yields || slot.is_barred;
-            let gives_notice = slot.offer != Rank::None && !yields && !slot.is_withheld && now >= wants_from;
-            let wants = slot.is_assigned || gives_notice;
-            let noticed = slot.wanted_since.or((it.times.notice == Duration::ZERO).then_some(now));
-            let free_at = match noticed {
-                Some(since) if !slot.is_withheld => blocked_until.max(since + it.times.notice),
-                Some(_) | None => Instant::NEVER,
-            };
-            slot.is_free = !was_held && !yields && (is_vacated || wants && self.flushed_at >= free_at);
-            let is_agreed = has_consent && !self.claims.contains(address);
-            let holds = !yields && (was_held || slot.is_assigned && (slot.is_free || is_agreed));
-            slot.mark = match () {
-                () if holds => Some(Mark::Held(since)),
-                () if wants || slot.is_leaving => Some(Mark::Wanted),
-                () => own.mark().filter(|_| is_apart),
-            };
-            slot.wanted_since = slot.wanted_since.filter(|_| slot.mark == Some(Mark::Wanted));
-            slot.still_answers |= was_held && !holds;
-            // Another holder might yield to it, and then nobody would serve. A partner that has handed the address over
-            // sends no beacon to withdraw its last one, but its heartbeats show that.
-            let is_believed = self.believes_conflict(*address, is_apart);
-            let is_contested = slot.is_barred || is_believed && now < slot.partner_held.1;
-            slot.is_defended = slot.still_answers && !holds && !is_contested;
-            if holds != was_held {
-                if holds { &mut steps.acquire } else { &mut steps.release }.push(*address);
-                steps.yielded.extend(gives_way.then_some(*address));
-            }
-            self.is_waiting |= slot.is_assigned && !holds;
-            if wants && !holds && !yields && !slot.is_free {
-                self.gives_notice = true;
-                steps.flush |= now >= free_at;
-                self.wake_at(now, [free_at]);
-            }
+            let is_believed = self.believes_conflict(*address, verdict.is_apart);
+            self.decide_address(now, *address, slot, &verdict, &situation.times, steps);
+            slot.follow_defence(now, is_believed);
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
-            self.wake_at(now, [slot.follow_partner(now, *address, is_apart, steps)]);
-            self.wake_at(now, [slot.follow_conflict(now, *address, is_believed, steps)]);
+
+            let partner_due = slot.follow_partner(now, *address, verdict.is_apart, steps);
+            self.wake_at(now, partner_due);
+            let conflict_due = slot.follow_conflict(now, *address, is_believed, steps);
+            self.wake_at(now, conflict_due);
         }
     }
 
-    fn wake_at<const N: usize>(&mut self, now: Instant, times: [Instant; N]) {
-        self.due = times.into_iter().filter(|at| *at > now).fold(self.due, Instant::min);
+    /// Finds what applies to all addresses of a group, and schedules a poll for when that changes.
+    fn judge_group(&mut self, now: Instant, group: &Group, situation: &Situation) -> GroupVerdict {
+        let times = &situation.times;
+        let is_apart = now >= situation.apart_at;
+
+        // A heartbeat or beacon that names one address blocks its whole group.
+        let claimed_until = self.group_claimed_until(group);
+        let blocked_until = slots(group).map(|slot| slot.blocked_until).fold(claimed_until, Instant::max);
+        let defers_until = slots(group).map(|slot| slot.defers_until).fold(claimed_until, Instant::max);
+        let wants_from = times.notice_start(situation.apart_at.max(defers_until));
+        self.wake_at(now, wants_from);
+
+        // While the cluster is paused, a holder that can serve the group keeps it from a better standby.
+        let fitness = slots(group).map(Slot::fitness).min().unwrap_or_default();
+        let is_kept = self.is_paused && fitness >= Fitness::LastResort;
+        let outranked_until = if is_kept { Instant::START } else { partner_is_better_until(group, fitness) };
+        self.wake_at(now, outranked_until);
+
+        // A lost conflict always counts. The other reasons to give way are left to the leader while heartbeats pass.
+        let has_lost_conflict = group
+            .iter()
+            .any(|(address, slot)| slot.has_lost_conflict() && self.believes_conflict(*address, is_apart));
+        let is_overtaken = now < claimed_until && slots(group).any(|slot| slot.is_retried && slot.is_held());
+        let gives_way = has_lost_conflict || (is_apart && (is_overtaken || now < outranked_until));
+
+        // Without a carrier no beacon leaves, so only echoed heartbeats block the partner. The group has to go with the
+        // last echo, because the kernel would answer as soon as the carrier returns.
+        let echo = self.recent_echo(now, times);
+        let lacks_carrier = times.has_beacons() && slots(group).any(|slot| slot.lacks_carrier);
+        if lacks_carrier
+            && let Some(echo) = echo
+            && slots(group).any(|slot| slot.is_assigned)
+        {
+            self.wake_at(now, echo.sent_at + times.consent);
+        }
+
+        GroupVerdict {
+            is_apart,
+            has_consent: echo.is_some_and(|echo| echo.number > situation.assigned_after),
+            is_vacated: echo.is_some() && self.partner_is_dead,
+            blocked_until,
+            wants_from,
+            gives_way,
+            must_release: gives_way || (lacks_carrier && echo.is_none()),
+            held_since: slots(group).filter_map(Slot::held_since).fold(now, Instant::min),
+            fitness,
+        }
     }
 
-    fn slot(&self, address: IpAddr) -> Option<&Slot> {
-        self.index.get(&address).map(|(group, place)| &self.groups[*group][*place].1)
+    /// Until when the partner's last heartbeat blocks a group.
+    fn group_claimed_until(&self, group: &Group) -> Instant {
+        let is_claimed = group.iter().any(|(address, _)| self.claims.contains(address));
+        if is_claimed && !self.plants.has(Plant::ConsentBindsNobody) {
+            self.claimed_until
+        } else {
+            Instant::START
+        }
     }
 
-    /// What this node's beacons have to say. An address that is leaving has no age.
+    /// Decides whether this node holds one address, wants it, or only stands by. No other code of the rule acquires one.
+    fn decide_address(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        slot: &mut Slot,
+        group: &GroupVerdict,
+        times: &Times,
+        steps: &mut Steps,
+    ) {
+        let was_held = slot.is_held();
+        let may_hold = !group.must_release && !slot.is_barred;
+
+        // A node that is about to lead itself gives notice for all that it offers. It can assign itself only what is free.
+        let prepares_takeover =
+            may_hold && slot.offer != Rank::None && !slot.is_withheld && now >= group.wants_from;
+        let wants = slot.is_assigned || prepares_takeover;
+
+        // The way after notice. The time of the last flush counts, not `now`, because an objection may be waiting unread.
+        let free_at = slot.notice_end(now, times).max(group.blocked_until);
+        let has_given_notice = wants && self.flushed_at >= free_at;
+        slot.is_free = may_hold && !was_held && (has_given_notice || group.is_vacated);
+
+        // The way with consent.
+        let has_consent = group.has_consent && !self.claims.contains(&address);
+
+        let may_acquire = slot.is_assigned && (slot.is_free || has_consent);
+        let holds = may_hold && (was_held || may_acquire);
+        if holds && !was_held {
+            steps.acquire.push(address);
+        } else if was_held && !holds {
+            slot.still_answers = true;
+            steps.release.push(address);
+            if group.gives_way {
+                steps.yielded.push(address);
+            }
+        }
+
+        // An address that is leaving stays wanted, so that it remains blocked at the partner.
+        slot.set_mark(if holds {
+            Some(Mark::Held(group.held_since))
+        } else if wants || slot.is_leaving {
+            Some(Mark::Wanted)
+        } else if group.is_apart {
+            group.fitness.mark()
+        } else {
+            None
+        });
+
+        self.is_waiting |= slot.is_assigned && !holds;
+        if wants && may_hold && !holds && !slot.is_free {
+            self.gives_notice = true;
+            steps.flush |= now >= free_at;
+            self.wake_at(now, free_at);
+        }
+    }
+
+    /// Schedules a poll for `time`, unless that has passed.
+    fn wake_at(&mut self, now: Instant, time: Instant) {
+        if time > now {
+            self.due = self.due.min(time);
+        }
+    }
+}
+
+// Queries.
+impl PairRule {
+    /// What this node's beacons have to say. An address that is leaving is held without an age.
     pub fn marks(&self) -> impl Iterator<Item = (Mark<Instant>, IpAddr)> {
-        let mark = |slot: &Slot| if slot.is_defended { Some(Mark::Held(Instant::NEVER)) } else { slot.mark };
-        self.groups.iter().flatten().filter_map(move |(address, slot)| Some((mark(slot)?, *address)))
+        self.groups.iter().flatten().filter_map(|(address, slot)| Some((slot.beacon_mark()?, *address)))
     }
 
     /// Whether this node may assign an address to itself while it leads alone.
     #[must_use]
     pub fn may_hold(&self, address: IpAddr) -> bool {
-        self.slot(address).is_some_and(|slot| slot.is_free || slot.held_since().is_some())
+        self.slot(address).is_some_and(|slot| slot.is_free || slot.is_held())
     }
 
-    /// Whether this node's beacons block an address for the partner, which does not hold it either.
+    /// Whether this node's beacons block an address for the partner, and the partner does not hold it already.
     #[must_use]
     pub fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.slot(address).is_some_and(|slot| {
-            (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.1
+            (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.until
         })
     }
 
-    /// Whether the partner's last heartbeat still says what it holds.
+    /// Whether the partner's last heartbeat is recent enough to show what it holds.
     pub(super) fn has_claims(&self, now: Instant) -> bool {
         now < self.claimed_until
     }
 
     /// The addresses that the partner may hold by its beacons, and until when.
     pub(super) fn blocks(&self, now: Instant) -> impl Iterator<Item = (IpAddr, Instant)> {
-        let slots = self.groups.iter().flatten();
-        let blocked = slots.filter(move |(_, slot)| now < slot.blocked_until && slot.held_since().is_none());
-        blocked.map(|(address, slot)| (*address, slot.blocked_until))
+        self.groups
+            .iter()
+            .flatten()
+            .filter(move |(_, slot)| now < slot.blocked_until && !slot.is_held())
+            .map(|(address, slot)| (*address, slot.blocked_until))
     }
 
     /// When the fence has to close at the latest.
@@ -537,15 +815,19 @@ impl PairRule {
         now >= self.due
     }
 
+    /// When the rule needs its next input. Unconfirmed beacons need one at once.
     pub(super) fn next_deadline(&self) -> Instant {
-        self.unconfirmed.map_or(self.due, |(at, _)| at)
+        self.unconfirmed.map_or(self.due, |beacons| beacons.handed_over_at)
     }
 
     /// Whether heartbeats have just passed in both directions.
     pub(super) fn is_echoed(&self, now: Instant, times: &Times) -> bool {
-        self.echo.is_some_and(|(_, sent)| {
-            now < sent + times.consent || self.plants.has(Plant::ConsentNeverExpires)
-        })
+        self.recent_echo(now, times).is_some()
+    }
+
+    fn recent_echo(&self, now: Instant, times: &Times) -> Option<Echo> {
+        self.echo
+            .filter(|echo| now < echo.sent_at + times.consent || self.plants.has(Plant::ConsentNeverExpires))
     }
 
     /// The addresses that both nodes hold.
@@ -557,6 +839,11 @@ impl PairRule {
         self.slot(address).is_some_and(|slot| slot.conflict.is_some())
     }
 
+    /// Whether the partner keeps an address if both hold it; `None` if the gateways have not decided.
+    pub(super) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
+        self.slot(address)?.link.partner_keeps
+    }
+
     pub(super) const fn is_waiting(&self) -> bool {
         self.is_waiting
     }
@@ -565,13 +852,35 @@ impl PairRule {
         self.gives_notice
     }
 
-    /// When the partner's beacons last held an address, and until when that counts.
+    /// When the partner's beacons last showed that it serves an address, and until when that counts.
     pub(super) fn partner_held(&self, address: IpAddr) -> Option<(Instant, Instant)> {
-        self.slot(address).map(|slot| slot.partner_held).filter(|(at, _)| *at > Instant::START)
+        let hold = self.slot(address)?.partner_held;
+        hold.has_served().then_some((hold.served_at, hold.until))
+    }
+
+    fn slot(&self, address: IpAddr) -> Option<&Slot> {
+        let position = self.index.get(&address)?;
+        let (_, slot) = &self.groups[position.group][position.place];
+        Some(slot)
+    }
+
+    fn slot_mut(&mut self, position: Position) -> &mut Slot {
+        let (_, slot) = &mut self.groups[position.group][position.place];
+        slot
     }
 }
 
-/// When a notice has to begin in order to be over by `end`.
-const fn notice_begins(end: Instant, times: &Times) -> Instant {
-    Instant(end.0.saturating_sub(times.notice.0 + times.repeat.0))
+fn slots(group: &Group) -> impl Iterator<Item = &Slot> {
+    group.iter().map(|(_, slot)| slot)
+}
+
+/// Until when the partner counts as a better holder of a group than this node, which has `own_fitness`.
+fn partner_is_better_until(group: &Group, own_fitness: Fitness) -> Instant {
+    // The partner must be heard on each link on which this node is not cut off. If there is none, any link will do.
+    let on_working_links = slots(group).filter(|slot| !slot.link.is_demoted);
+    on_working_links
+        .map(|slot| slot.partner_is_better_until(own_fitness))
+        .min()
+        .or_else(|| slots(group).map(|slot| slot.partner_is_better_until(own_fitness)).max())
+        .unwrap_or(Instant::START)
 }

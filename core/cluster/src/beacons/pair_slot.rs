@@ -1,19 +1,24 @@
 //! What the [pair rule](super::pair_rule) knows of one address.
+//!
+//! A *mark* is what a beacon says of an address: that its sender holds it, wants it, or stands by for it. A *block* is a
+//! time during which the partner may hold the address, so that no notice lets this node acquire it. Blocks are only ever
+//! extended here, never cut short.
 
 use core::net::IpAddr;
 
-use standin_base::time::Instant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::ranks::Rank;
 
 use super::frame::{Fitness, Mark};
-use super::pair_rule::Steps;
+use super::pair_rule::{Steps, Times};
 
-/// What the [gateway](super::gateway) of an address's link has decided.
+/// What the [gateway](crate::reachability) of an address's link has decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct LinkState {
+    /// This node counts as cut off on the link.
     pub(super) is_demoted: bool,
-    /// Whether the partner keeps what both hold.
+    /// Whether the partner keeps an address that both hold; `None` without a verdict.
     pub(super) partner_keeps: Option<bool>,
 }
 
@@ -21,54 +26,77 @@ pub(super) struct LinkState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Conflict {
-    /// When this node announces it: just after the partner, which may have acquired it only now.
+    /// When this node announces the address: just after the partner, which may have acquired it only now.
     pub(super) announce_at: Instant,
     /// Since when both know of the conflict.
     pub(super) mutual_since: Option<Instant>,
+    /// This node has to release the address.
     pub(super) is_lost: bool,
+}
+
+/// The last beacon in which the partner held an address.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct PartnerHold {
+    /// When the beacon arrived, or [`Instant::START`] if the partner did not serve the address yet.
+    pub(super) served_at: Instant,
+    /// Until when the beacon counts.
+    pub(super) until: Instant,
+}
+
+impl PartnerHold {
+    pub(super) fn has_served(self) -> bool {
+        self.served_at > Instant::START
+    }
 }
 
 /// The state of one address.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Slot {
+    /// The rank with which this node offers to serve the address.
     pub(super) offer: Rank,
     /// Failed weighted checks would cost this node the address.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_outweighed: bool,
+    /// A leader has assigned the address to this node, which may not have acquired it yet.
     pub(super) is_assigned: bool,
+    /// This node is releasing the address.
     pub(super) is_leaving: bool,
-    /// It has been given up, but still answers under the same lease.
+    /// The address has been given up, but still answers under the same lease.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) still_answers: bool,
-    /// Its beacons hold it for that reason, whatever `mark` is.
+    /// Beacons mark the address as held because it still answers, whatever `mark` is.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_defended: bool,
-    /// None of its interfaces has a carrier, so no beacon defends it.
+    /// None of the address's interfaces has a carrier, so no beacon defends it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) lacks_carrier: bool,
-    /// A host other than the partner holds it, or a member of its group.
+    /// A host other than the partner holds the address, or a member of its group.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_barred: bool,
-    /// Beacons have never passed on a link of its group, so the partner's silence does not free it.
+    /// Beacons have never passed on a link of the group, so the partner's silence does not free the address.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_withheld: bool,
-    /// It has been acquired, but does not work yet, so the host tries again and again.
+    /// The address has been acquired, but does not work yet, so the host tries again and again.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_retried: bool,
-    /// What this node's beacons say of it.
+    /// Whether this node holds the address, wants it, or stands by for it.
     pub(super) mark: Option<Mark<Instant>>,
-    /// By when the first beacon that wants it had been sent.
+    /// By when the first beacon that wants the address had been sent.
     pub(super) wanted_since: Option<Instant>,
-    /// Its notice is over, and nothing blocks it.
+    /// This node may acquire the address: its notice is over and nothing blocks it, or the partner has died.
     pub(super) is_free: bool,
+    /// The end of the last block, whether from the partner's beacons or from listening.
     pub(super) blocked_until: Instant,
-    /// The end of the blocks during which this node does not even want it.
+    /// The end of the blocks during which this node does not even give notice of a takeover.
     pub(super) defers_until: Instant,
-    /// The last beacon in which the partner held it ([`Instant::START`] if it did not serve it yet), and until when that counts.
-    pub(super) partner_held: (Instant, Instant),
+    pub(super) partner_held: PartnerHold,
+    /// At the last poll the nodes were apart, and the partner served the address.
     pub(super) partner_serves: bool,
+    /// Until when the partner's last mark as a standby counts.
     pub(super) partner_stands_by_until: Instant,
+    /// The fitness that this mark has stated.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) partner_fitness: Fitness,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -81,9 +109,78 @@ impl Slot {
         if let Some(Mark::Held(since)) = self.mark { Some(since) } else { None }
     }
 
+    pub(super) const fn is_held(&self) -> bool {
+        self.held_since().is_some()
+    }
+
+    pub(super) const fn fitness(&self) -> Fitness {
+        Fitness::of(self.offer, self.is_outweighed)
+    }
+
+    pub(super) fn has_lost_conflict(&self) -> bool {
+        self.conflict.is_some_and(|conflict| conflict.is_lost)
+    }
+
+    /// Whether the decision can change with time alone, even while heartbeats pass.
+    pub(super) const fn needs_polls(&self) -> bool {
+        self.conflict.is_some() || (self.lacks_carrier && self.is_held())
+    }
+
+    /// The mark that goes into this node's beacons.
+    pub(super) const fn beacon_mark(&self) -> Option<Mark<Instant>> {
+        if self.is_defended { Some(Mark::Held(Instant::NEVER)) } else { self.mark }
+    }
+
+    /// Sets the mark. A notice must be continuous, so any mark other than *wanted* cancels it.
+    pub(super) fn set_mark(&mut self, mark: Option<Mark<Instant>>) {
+        self.mark = mark;
+        if mark != Some(Mark::Wanted) {
+            self.wanted_since = None;
+        }
+    }
+
+    /// When the notice is over; never if it has not begun, or if no notice frees the address.
+    pub(super) fn notice_end(&self, now: Instant, times: &Times) -> Instant {
+        if self.is_withheld {
+            return Instant::NEVER;
+        }
+        match self.wanted_since {
+            Some(since) => since + times.notice,
+            // Without beacons there is no notice to wait for.
+            None if times.notice == Duration::ZERO => now,
+            None => Instant::NEVER,
+        }
+    }
+
+    /// Until when the partner stands by with a better fitness than `own_fitness`.
+    pub(super) fn partner_is_better_until(&self, own_fitness: Fitness) -> Instant {
+        if self.partner_fitness > own_fitness { self.partner_stands_by_until } else { Instant::START }
+    }
+
+    /// Extends [`blocked_until`](Self::blocked_until) and [`defers_until`](Self::defers_until).
     pub(super) fn block(&mut self, until: Instant, defers_until: Instant) {
         self.blocked_until = self.blocked_until.max(until);
         self.defers_until = self.defers_until.max(defers_until);
+    }
+
+    /// Notes a beacon in which the partner holds the address with this `age`, and states this `grant`.
+    pub(super) fn record_partner_hold(&mut self, now: Instant, age: Duration, grant: Duration) {
+        // An address has no age until the partner serves it. Before that it counts only as a conflict.
+        if age > Duration::ZERO {
+            self.partner_held = PartnerHold { served_at: now, until: now + grant };
+        } else if self.is_held() || self.still_answers {
+            self.partner_held = PartnerHold { served_at: Instant::START, until: now + grant };
+        }
+    }
+
+    /// Decides whether beacons go on holding an address that has been released but still answers.
+    ///
+    /// `is_believed`: the partner's beacons count as evidence that it holds the address. A partner that has handed the
+    /// address over sends no beacon to withdraw its last one, but its heartbeats show that.
+    pub(super) fn follow_defence(&mut self, now: Instant, is_believed: bool) {
+        // Another holder might yield to the mark, and then nobody would serve.
+        let is_contested = self.is_barred || (is_believed && now < self.partner_held.until);
+        self.is_defended = self.still_answers && !self.is_held() && !is_contested;
     }
 
     /// Follows whether the partner serves the address. Returns when to do so again.
@@ -94,15 +191,18 @@ impl Slot {
         is_apart: bool,
         steps: &mut Steps,
     ) -> Instant {
-        let partner_holds = now < self.partner_held.1 && is_apart;
-        let serves = partner_holds && self.partner_held.0 > Instant::START;
-        if core::mem::replace(&mut self.partner_serves, serves) != serves {
+        let partner_holds = is_apart && now < self.partner_held.until;
+        let partner_serves = partner_holds && self.partner_held.has_served();
+        if self.partner_serves != partner_serves {
+            self.partner_serves = partner_serves;
             steps.partner_changed.push(address);
         }
-        if partner_holds { self.partner_held.1 } else { Instant::NEVER }
+
+        if partner_holds { self.partner_held.until } else { Instant::NEVER }
     }
 
-    /// Ends a conflict that is over or no longer believed, and announces the address when that is due. Returns when to do so again.
+    /// Ends a conflict that is over or no longer believed, and announces the address when that is due. Returns when to do
+    /// so again.
     pub(super) fn follow_conflict(
         &mut self,
         now: Instant,
@@ -110,13 +210,23 @@ impl Slot {
         is_believed: bool,
         steps: &mut Steps,
     ) -> Instant {
-        let partner_holds = now < self.partner_held.1 && is_believed;
-        let is_held = self.held_since().is_some();
-        let mut announces = self.conflict.take_if(|_| !partner_holds || !is_held).is_some() && is_held;
-        if let Some(conflict) = self.conflict.as_mut().filter(|it| now >= it.announce_at) {
-            (conflict.announce_at, announces) = (Instant::NEVER, true);
+        let is_held = self.is_held();
+        let partner_holds = is_believed && now < self.partner_held.until;
+        let Some(conflict) = &mut self.conflict else { return Instant::NEVER };
+
+        if !is_held || !partner_holds {
+            self.conflict = None;
+            // Clients may have gone to the partner meanwhile.
+            if is_held {
+                steps.announce.push(address);
+            }
+            return Instant::NEVER;
         }
-        steps.announce.extend(announces.then_some(address));
-        self.conflict.map_or(Instant::NEVER, |conflict| self.partner_held.1.min(conflict.announce_at))
+
+        if now >= conflict.announce_at {
+            conflict.announce_at = Instant::NEVER;
+            steps.announce.push(address);
+        }
+        self.partner_held.until.min(conflict.announce_at)
     }
 }
