@@ -1,4 +1,8 @@
-//! What the rest of a pair's node asks of its beacons.
+//! The calls by which the rest of the node uses the [pair rule](super::pair_rule).
+//!
+//! A *pair* is a cluster of two voters, and the *partner* is its other node. Either may lead itself, so an assignment alone
+//! gives a node no address: [`Beacons::poll_pair`] admits it once the partner cannot hold it. Without a partner, these calls
+//! restrict nothing.
 
 use core::net::IpAddr;
 
@@ -15,7 +19,9 @@ use crate::quorum::Quorum;
 impl Beacons {
     /// The leases have accepted the death notice of a voter.
     pub(crate) fn peer_died(&mut self, incarnation: u64) {
-        self.partner.iter_mut().for_each(|partner| partner.died(incarnation));
+        if let Some(partner) = &mut self.partner {
+            partner.died(incarnation);
+        }
     }
 
     /// Whether beacons keep a pair's other node from taking an address, or would if there were any. Without beacons a
@@ -29,8 +35,9 @@ impl Beacons {
         let Some(partner) = self.partner.as_mut().filter(|partner| partner.address == from) else {
             return false;
         };
-        partner.short_messages.ignores(now, message, leases.peer_timeout())
-            && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
+
+        let should_ignore = partner.short_messages.ignores(now, message, leases.peer_timeout());
+        should_ignore && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
     }
 
     /// Whether lease messages must go to a peer by TCP too, because it is a partner that misses this node's heartbeats.
@@ -40,8 +47,11 @@ impl Beacons {
             .is_some_and(|partner| partner.address == to && partner.repeated_echo.needs_stream(now))
     }
 
+    /// The host has delivered all beacons that had arrived when the pair rule asked for them.
     pub(crate) fn flushed(&mut self) {
-        self.partner.iter_mut().for_each(|partner| partner.rule.flushed());
+        if let Some(partner) = &mut self.partner {
+            partner.rule.flushed();
+        }
     }
 
     /// In a pair, acquires and releases addresses as the rule allows.

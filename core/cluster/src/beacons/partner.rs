@@ -1,4 +1,14 @@
-//! Connects the [pair rule](super::pair_rule) to the leases and to the partner's heartbeats.
+//! The other node of a pair. This file connects the [pair rule](super::pair_rule) to the leases and to heartbeats.
+//!
+//! Each heartbeat *echoes* the number of the last one from the other node, and the rule takes a recent echo as consent to
+//! acquire an address. That is safe only if the echo answers this incarnation, and comes from the daemon that could hold the
+//! address. So the partner has to be told from other hosts with its node address:
+//!
+//! - A node of **another pair** may use the same node addresses on its own cable. It is in another cluster, and is no partner.
+//! - A **twin** has founded a cluster of its own, because the two nodes have never exchanged heartbeats. It shares virtual
+//!   IPs with this node, and counts as the partner.
+//! - A **clone** is a copy of the partner's machine. While one daemon holds addresses and another sends the heartbeats, no
+//!   echo counts.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -23,16 +33,15 @@ use crate::quorum::Quorum;
 use crate::transport::datagram;
 use crate::transport::peers::Peer;
 
-/// The tag of the heartbeat's field: the incarnation and number of the partner's newest heartbeat, as two u64, and a u8
-/// that is 1 while the sender awaits consent.
-const TAG: u8 = 10;
+/// The tag of the heartbeat's [`EchoField`].
+const ECHO_TAG: u8 = 10;
 /// The tag of the field with the u64 by which the sender's beacons name its daemon.
 const DAEMON_TAG: u8 = 11;
 /// For so long after its last heartbeat or beacon, no node of another cluster can be taken for the partner.
 const PRESENT_FOR: Duration = Duration::from_millis(1_500);
 /// A heartbeat may wait 5 ms for the partner's, and a timer may be late without any stall.
 const TIMER_SLACK: Duration = Duration::from_millis(15);
-/// More than any timing, fence and number of addresses need.
+/// The longest grant that this node accepts from another. It is more than any timing, fence and number of addresses need.
 pub(super) const GRANT_MAX: Duration = Duration::from_secs(10);
 
 /// The other node of a pair.
@@ -41,21 +50,21 @@ pub(super) const GRANT_MAX: Duration = Duration::from_secs(10);
 pub(super) struct Partner {
     pub(super) address: IpAddr,
     pub(super) rule: PairRule,
-    /// The grant in its last heartbeat.
+    /// The grant in the partner's last heartbeat.
     grant: Option<Duration>,
-    /// The incarnation, number and digest of that heartbeat.
-    newest: (u64, u64, u64),
-    /// When this node last sent an early heartbeat to ask for consent, or to give it again.
+    newest: HeartbeatId,
+    /// Since when this node has waited for consent without an early heartbeat; [`Instant::NEVER`] if it does not wait.
     asked: Instant,
+    /// When this node last sent an early heartbeat to give consent.
     answered: Instant,
-    /// That it serves without heartbeats has been logged.
+    /// This node has logged that the partner serves without heartbeats.
     is_logged: bool,
-    /// While it has a grant but echoes no recent heartbeat: until when it may only have read old ones from a queue.
+    /// While the partner has a grant but echoes no recent heartbeat: until when it may only be reading old ones from a queue.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) doubted_until: Option<Instant>,
     #[cfg_attr(feature = "serde", serde(default))]
     identity: Identity,
-    /// The grant in its last beacon.
+    /// The grant in the partner's last beacon, unless a heartbeat has followed.
     #[cfg_attr(feature = "serde", serde(default))]
     stated_grant: Duration,
     /// The sender of that beacon.
@@ -69,23 +78,71 @@ pub(super) struct Partner {
     pub(super) short_messages: ShortMessages,
 }
 
+/// A heartbeat that has arrived.
+pub(super) struct Heartbeat<'a> {
+    pub(super) number: u64,
+    pub(super) report: &'a Report,
+    /// Its tagged fields.
+    pub(super) fields: &'a [u8],
+}
+
+/// Identifies a heartbeat of the partner.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct HeartbeatId {
+    incarnation: u64,
+    number: u64,
+    /// The digest of its lists.
+    digest: u64,
+}
+
+/// The field by which a heartbeat echoes the receiver's newest one: two little-endian u64, and a u8.
+#[derive(Clone, Copy)]
+struct EchoField {
+    incarnation: u64,
+    number: u64,
+    /// The sender has an assigned address that it may not acquire yet.
+    awaits_consent: bool,
+}
+
+impl EchoField {
+    fn encode(self) -> [u8; 17] {
+        let mut bytes = [0; 17];
+        bytes[..8].copy_from_slice(&self.incarnation.to_le_bytes());
+        bytes[8..16].copy_from_slice(&self.number.to_le_bytes());
+        bytes[16] = self.awaits_consent.into();
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let ([incarnation, number, ..], rest) = bytes.as_chunks::<8>() else { return None };
+        Some(Self {
+            incarnation: u64::from_le_bytes(*incarnation),
+            number: u64::from_le_bytes(*number),
+            awaits_consent: rest.first() == Some(&1),
+        })
+    }
+}
+
 /// What tells the partner from other hosts with its node address.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Identity {
     /// [`Sender::pair`].
     pair: u32,
+    /// Until when the partner counts as heard, by a heartbeat or by a beacon of the same cluster.
     present_until: Instant,
-    /// When the cluster was founded of the last host with that address whose beacons listed one of this node's addresses.
+    /// [`Sender::founded`] of the last host with the partner's node address that listed one of this node's virtual IPs.
     twin: u64,
     /// The daemon that has sent the newest heartbeat; 0 if that is unknown.
     daemon: u64,
-    /// The last two daemons whose beacons have held an address.
+    /// The last two daemons whose beacons have held an address, the latest first.
     holders: [Holder; 2],
-    /// Whether its last beacon was of another cluster.
+    /// The partner's last beacon came from another cluster.
     is_twin: bool,
 }
 
+/// A daemon whose beacons have held an address.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Holder {
@@ -94,13 +151,41 @@ struct Holder {
     until: Instant,
 }
 
+impl Identity {
+    /// Notes a beacon in which `daemon` holds an address and states this `grant`.
+    fn record_holder(&mut self, now: Instant, daemon: u64, grant: Duration) {
+        if self.holders[0].daemon != daemon {
+            self.holders.swap(0, 1);
+        }
+
+        // A clone with a partner of its own sends this node only its broadcasts, which are further apart than a grant.
+        let pause = if daemon == self.daemon { Duration::ZERO } else { PRESENT_FOR };
+        self.holders[0] = Holder { daemon, until: now + grant + pause };
+    }
+
+    /// The daemon that has sent the newest heartbeat holds nothing.
+    fn forget_holder(&mut self) {
+        for holder in &mut self.holders {
+            if holder.daemon == self.daemon {
+                holder.until = Instant::START;
+            }
+        }
+    }
+
+    /// Whether another daemon holds addresses than the one whose heartbeats arrive, which may then be a clone.
+    fn may_be_cloned(&self, now: Instant) -> bool {
+        self.daemon != 0
+            && self.holders.iter().any(|holder| holder.daemon != self.daemon && now < holder.until)
+    }
+}
+
 impl Partner {
     pub(super) fn new(own: IpAddr, address: IpAddr, plants: Plants) -> Self {
         Self {
             address,
             rule: PairRule::new(own < address, plants),
             grant: None,
-            newest: (0, 0, 0),
+            newest: HeartbeatId::default(),
             asked: Instant::START,
             answered: Instant::START,
             is_logged: false,
@@ -123,48 +208,48 @@ impl Partner {
         now < self.identity.present_until
     }
 
-    /// Whether a sender follows the rule of a pair together with this node.
-    ///
-    /// Other pairs may use the same node addresses on their own cables, so the cluster must be the same. But two nodes that have
-    /// never exchanged heartbeats have each founded one. They share floating addresses, and neither has another partner.
+    /// Whether the `sender` of a beacon is this partner, and so follows the pair rule together with this node.
     pub(super) fn is(&self, own: &Sender, sender: &Sender) -> bool {
+        // Other pairs may use the same node addresses on their own cables, so the cluster must be the same.
+        let is_same_cluster = sender.founded == own.founded;
+        // But two nodes that have never exchanged heartbeats have each founded one. They share virtual IPs, and neither
+        // has another partner.
         let is_twin = sender.founded == self.identity.twin && !own.has_partner && !sender.has_partner;
         // The two commit their first list one after the other.
         let both_know_cluster = sender.knows_cluster() && own.knows_cluster();
         let is_founding = !both_know_cluster && sender.daemon == self.identity.daemon;
+
         sender.is_paired
             && sender.address == self.address
             && sender.may_share_pair(own)
-            && (sender.founded == own.founded || is_founding || is_twin)
+            && (is_same_cluster || is_founding || is_twin)
     }
 
-    /// A host with its node address lists one of this node's addresses.
+    /// A host with the partner's node address lists one of this node's virtual IPs, so it may be a twin.
     pub(super) const fn shares_addresses_with(&mut self, sender: &Sender) {
         self.identity.twin = sender.founded;
     }
 
-    /// Takes in the header of its beacon, and whether that `holds` any address.
+    /// Takes in the header of the partner's beacon, and whether that beacon `holds` any address.
     pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
-        let (Sender { founded, daemon, .. }, it) = (from.sender, &mut self.identity);
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
         self.demotions.hear(now, from);
+
         let both_know_cluster = from.sender.knows_cluster() && own.knows_cluster();
-        it.is_twin = both_know_cluster && founded != own.founded;
-        if both_know_cluster && founded == own.founded {
-            it.present_until = now + PRESENT_FOR;
+        let is_same_cluster = from.sender.founded == own.founded;
+        self.identity.is_twin = both_know_cluster && !is_same_cluster;
+        if both_know_cluster && is_same_cluster {
+            self.identity.present_until = now + PRESENT_FOR;
         }
+
         if holds {
-            if it.holders[0].daemon != daemon {
-                it.holders.swap(0, 1);
-            }
-            // A clone with a partner of its own sends this node only its broadcasts.
-            let pause = if daemon == it.daemon { Duration::ZERO } else { PRESENT_FOR };
-            it.holders[0] = Holder { daemon, until: now + from.grant + pause };
+            self.identity.record_holder(now, from.sender.daemon, from.grant);
         }
     }
 
-    /// The pair has ended. What only its beacons have blocked stays blocked: it may have stalled, and then cannot answer.
+    /// The pair has ended. What only the partner's beacons have blocked stays blocked, because the partner may have stalled,
+    /// and then cannot answer a request.
     pub(super) fn leave_blocks_to(&self, now: Instant, rivals: &mut Rivals) {
         if self.rule.has_claims(now) {
             return;
@@ -180,26 +265,14 @@ impl Partner {
         self.identity.is_twin && self.identity.present_until > Instant::START
     }
 
-    /// Whether another daemon holds addresses than the one whose heartbeats arrive. Those may be a clone's, so they are no consent.
-    pub(super) fn may_be_cloned(&self, now: Instant) -> bool {
-        let Identity { daemon, holders, .. } = self.identity;
-        daemon != 0 && holders.iter().any(|it| it.daemon != daemon && now < it.until)
-    }
-
-    /// The daemon that has sent the newest heartbeat holds nothing.
-    fn forget_holder(&mut self) {
-        let Identity { daemon, holders, .. } = &mut self.identity;
-        holders.iter_mut().filter(|it| it.daemon == *daemon).for_each(|it| it.until = Instant::START);
-    }
-
-    /// For how long it may serve without sending anything; `assumed` until it has been heard.
+    /// For how long the partner may serve without sending anything; `assumed` until a heartbeat has arrived.
     fn grant_or(&self, assumed: Duration) -> Duration {
         self.grant.unwrap_or(assumed).max(self.stated_grant)
     }
 
     /// For how long this node has to listen if it may have missed beacons.
     pub(super) fn listening_time(&self, parts: &Parts<'_>) -> Duration {
-        // It has the same file, but its kernel may lack the packet fence.
+        // The partner has the same file, but its kernel may lack the packet fence.
         let config = &parts.settings.config;
         let assumed = config.lease_timing(self.address, Fence::Guard).grant();
         let own = config.lease_timing(parts.settings.endpoint.ip(), parts.pace.fence()).grant();
@@ -214,74 +287,107 @@ impl Partner {
         }
     }
 
+    /// Appends the echo, and the number of this node's `daemon`, to the fields of a heartbeat.
     pub(super) fn put_fields(&self, daemon: u64, fields: &mut Vec<u8>) {
-        let mut value = [self.rule.is_waiting().into(); 17];
-        value[..8].copy_from_slice(&self.newest.0.to_le_bytes());
-        value[8..16].copy_from_slice(&self.newest.1.to_le_bytes());
-        datagram::put_field(fields, TAG, &value);
+        let echo = EchoField {
+            incarnation: self.newest.incarnation,
+            number: self.newest.number,
+            awaits_consent: self.rule.is_waiting(),
+        };
+        datagram::put_field(fields, ECHO_TAG, &echo.encode());
         datagram::put_field(fields, DAEMON_TAG, &daemon.to_le_bytes());
     }
 
-    /// Takes in its newest heartbeat, which `peer` has accepted.
+    /// Takes in the partner's newest heartbeat, which `peer` has accepted.
     pub(super) fn heartbeat(
         &mut self,
         now: Instant,
-        (number, report, fields): (u64, &Report, &[u8]),
+        heartbeat: &Heartbeat<'_>,
         peer: &Peer,
         times: &Times,
         leases: &mut Leases,
     ) {
-        let newest = (report.life, number, report.digest);
-        if peer.lists_outdated || newest == self.newest {
+        // An echo is consent, so this node echoes only a heartbeat whose lists it knows.
+        let report = heartbeat.report;
+        let id = HeartbeatId { incarnation: report.life, number: heartbeat.number, digest: report.digest };
+        if peer.lists_outdated || id == self.newest {
             return;
         }
-        let (echo, asks) = match datagram::field(fields, TAG).map(<[u8]>::as_chunks) {
-            Some(([incarnation, number, ..], flags)) => {
-                let [incarnation, number] = [*incarnation, *number].map(u64::from_le_bytes);
-                let is_heard =
-                    now < leases.apart_at() && !leases.plants().has(Plant::GrantsReplaceHeartbeats);
-                if is_heard && self.repeated_echo.hear(now, number, times) {
-                    leases.hasten_heartbeat(now);
-                }
-                let sent = leases.heartbeat_sent_at(number).filter(|_| incarnation == leases.incarnation());
-                (sent.map(|sent| (number, sent)), flags.first() == Some(&1))
+
+        let field = datagram::field(heartbeat.fields, ECHO_TAG).and_then(EchoField::decode);
+        let mut echo = None;
+        if let Some(field) = field {
+            self.watch_for_lost_heartbeats(now, field.number, times, leases);
+            // An echo of an earlier incarnation is no consent to what this one holds.
+            if field.incarnation == leases.incarnation() {
+                echo = leases.heartbeat_sent_at(field.number).map(|sent_at| (field.number, sent_at));
             }
+        } else if now < leases.apart_at() {
             // A node that does not follow the rule obeys the leader, for as long as heartbeats pass.
-            _ => ((now < leases.apart_at()).then_some((u64::MAX, now)), false),
-        };
-        let daemon = datagram::field(fields, DAEMON_TAG).and_then(<[u8]>::first_chunk);
-        self.identity.daemon = daemon.map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        (self.identity.present_until, self.stated_grant) = (now + PRESENT_FOR, Duration::ZERO);
-        if peer.lists.holds.is_empty() && peer.lists.leaving.is_empty() {
-            self.forget_holder();
+            echo = Some((u64::MAX, now));
         }
-        let echo = echo.filter(|_| !self.may_be_cloned(now));
-        let before = core::mem::replace(&mut self.newest, newest);
-        let lists = ((before.0, before.2) != (report.life, report.digest)).then_some(&*peer.lists);
-        let grant = *self.grant.insert(with_drift(peer.requested.min(GRANT_MAX)));
-        if self.rule.hear_heartbeat(now + grant, lists, echo)
-            || asks && now.since(self.answered) >= times.repeat
-        {
+
+        // A clone cannot give consent for the daemon that holds the addresses.
+        self.identify_sender(now, heartbeat, peer);
+        if self.identity.may_be_cloned(now) {
+            echo = None;
+        }
+
+        let has_new_lists = id.incarnation != self.newest.incarnation || id.digest != self.newest.digest;
+        let new_lists = has_new_lists.then_some(&*peer.lists);
+        let grant = with_drift(peer.requested.min(GRANT_MAX));
+        self.newest = id;
+        self.grant = Some(grant);
+        self.stated_grant = Duration::ZERO;
+        let names_new_address = self.rule.hear_heartbeat(now + grant, new_lists, echo);
+
+        // The partner waits for the echo, so this node sends it early, and again if it seems to be lost.
+        let still_waits = field.is_some_and(|field| field.awaits_consent);
+        if names_new_address || (still_waits && now.since(self.answered) >= times.repeat) {
             self.answered = now;
             leases.hasten_heartbeat(now);
         }
     }
 
-    pub(super) fn died(&mut self, incarnation: u64) {
-        if incarnation == self.newest.0 {
-            self.rule.partner_died();
-            self.forget_holder();
+    /// Sends a heartbeat at once, by TCP too, if the partner seems to hear this node but keeps echoing the same `number`.
+    fn watch_for_lost_heartbeats(&mut self, now: Instant, number: u64, times: &Times, leases: &mut Leases) {
+        if now >= leases.apart_at() || leases.plants().has(Plant::GrantsReplaceHeartbeats) {
+            return;
+        }
+
+        let now_needs_stream = self.repeated_echo.hear(now, number, times);
+        if now_needs_stream {
+            leases.hasten_heartbeat(now);
         }
     }
 
-    /// Has the rule decide, and carries out what concerns the leases.
+    /// Notes which daemon has sent a heartbeat, and whether it holds nothing.
+    fn identify_sender(&mut self, now: Instant, heartbeat: &Heartbeat<'_>, peer: &Peer) {
+        let daemon = datagram::field(heartbeat.fields, DAEMON_TAG).and_then(<[u8]>::first_chunk);
+        self.identity.daemon = daemon.map_or(0, |bytes| u64::from_le_bytes(*bytes));
+        self.identity.present_until = now + PRESENT_FOR;
+
+        if peer.lists.holds.is_empty() && peer.lists.leaving.is_empty() {
+            self.identity.forget_holder();
+        }
+    }
+
+    /// Takes in a death notice. It counts only for the incarnation that has sent the newest heartbeat.
+    pub(super) fn died(&mut self, incarnation: u64) {
+        if incarnation == self.newest.incarnation {
+            self.rule.partner_died();
+            self.identity.forget_holder();
+        }
+    }
+
+    /// Lets the rule decide, and carries out the steps that concern the leases.
     pub(super) fn poll(&mut self, cx: &mut Context<'_>, times: Times, quorum: &mut Quorum) -> Steps {
-        let (now, was_waiting) = (cx.now, self.rule.is_waiting());
-        let it = self.situation(now, times, quorum.leases());
-        let is_live = quorum.leases().partner().is_some_and(|partner| quorum.leases().is_live(now, partner));
-        let until = self.doubted_until.unwrap_or(now + self.grant_or(times.grant).max(times.grant).times(3));
-        self.doubted_until = (is_live && !self.rule.is_echoed(now, &times)).then_some(until);
-        let steps = self.rule.poll(now, &it);
+        let now = cx.now;
+        let situation = self.situation(now, times, quorum.leases());
+        self.follow_doubt(now, &times, quorum.leases());
+
+        let was_waiting = self.rule.is_waiting();
+        let steps = self.rule.poll(now, &situation);
         if steps.flush {
             cx.start(Purpose::FlushBeacons, Job::FlushBeacons);
         }
@@ -289,39 +395,84 @@ impl Partner {
             cx.notice(Notice::Yielding { addresses: steps.yielded.clone(), at: self.address });
         }
         quorum.admit(now, &steps.acquire, &steps.release);
-        if !self.rule.is_waiting() || now >= it.apart_at {
-            self.asked = Instant::NEVER;
-        } else if !was_waiting || self.asked == Instant::NEVER {
-            self.asked = now;
-        } else if now.since(self.asked) >= times.repeat {
-            self.asked = now;
-            quorum.leases_mut().hasten_heartbeat(now);
-        }
-        // The last beacon of a host that has died may outlast its last heartbeat.
-        let serves = |address: &IpAddr| {
-            self.rule.partner_held(*address).is_some_and(|(_, end)| now + times.notice.times(2) < end)
-        };
-        self.is_logged &= now >= it.apart_at;
-        if !self.is_logged
-            && quorum.leases().is_active(now)
-            && now >= it.apart_at.max(quorum.leases().apart_at())
-            && steps.partner_changed.iter().any(serves)
-        {
-            self.is_logged = true;
-            cx.notice(Notice::PartnerServes { at: self.address });
-        }
+
+        self.ask_for_consent(now, was_waiting, &situation, quorum);
+        self.log_partner_serves(cx, &steps.partner_changed, &situation, quorum.leases());
         steps
     }
 
-    pub(super) fn next_deadline(&self, repeat: Duration) -> Instant {
-        self.rule.next_deadline().min(Instant(self.asked.0.saturating_add(repeat.0)))
+    /// Starts or ends the time of [`doubted_until`](Self::doubted_until).
+    fn follow_doubt(&mut self, now: Instant, times: &Times, leases: &Leases) {
+        let is_live = leases.partner().is_some_and(|partner| leases.is_live(now, partner));
+        if !is_live || self.rule.is_echoed(now, times) {
+            self.doubted_until = None;
+        } else if self.doubted_until.is_none() {
+            let longer_grant = self.grant_or(times.grant).max(times.grant);
+            self.doubted_until = Some(now + longer_grant.times(3));
+        }
     }
 
+    /// Sends heartbeats early while this node waits for consent, so that a lost one does not delay a move.
+    fn ask_for_consent(
+        &mut self,
+        now: Instant,
+        was_waiting: bool,
+        situation: &Situation,
+        quorum: &mut Quorum,
+    ) {
+        if !self.rule.is_waiting() || now >= situation.apart_at {
+            self.asked = Instant::NEVER;
+        } else if !was_waiting || self.asked == Instant::NEVER {
+            self.asked = now;
+        } else if now.since(self.asked) >= situation.times.repeat {
+            self.asked = now;
+            quorum.leases_mut().hasten_heartbeat(now);
+        }
+    }
+
+    /// Logs, once each time that the nodes are apart, that the partner serves one of the `changed` addresses.
+    fn log_partner_serves(
+        &mut self,
+        cx: &mut Context<'_>,
+        changed: &[IpAddr],
+        situation: &Situation,
+        leases: &Leases,
+    ) {
+        let now = cx.now;
+        if now < situation.apart_at {
+            self.is_logged = false;
+            return;
+        }
+        if self.is_logged || !leases.is_active(now) || now < leases.apart_at() {
+            return;
+        }
+
+        // The last beacon of a host that has died may outlast its last heartbeat, so a beacon must count for a while yet.
+        let soon = now + situation.times.notice.times(2);
+        let mut holds = changed.iter().filter_map(|address| self.rule.partner_held(*address));
+        if holds.any(|(_, until)| soon < until) {
+            self.is_logged = true;
+            cx.notice(Notice::PartnerServes { at: self.address });
+        }
+    }
+
+    pub(super) fn next_deadline(&self, repeat: Duration) -> Instant {
+        let asks_again_at = Instant(self.asked.0.saturating_add(repeat.0));
+        self.rule.next_deadline().min(asks_again_at)
+    }
+
+    /// What the rule needs to know of the leases.
     pub(super) fn situation(&self, now: Instant, times: Times, leases: &Leases) -> Situation {
-        // A node that will not acquire anything must not block its partner.
         let may_lead = leases.lease_end().is_some() && !leases.defers_to_foreign_list(now);
-        let lost_at = if self.may_be_cloned(now) { Instant::START } else { leases.apart_at() };
-        let apart_at = if may_lead { lost_at.max(leases.silence_end()) } else { Instant::NEVER };
+        let apart_at = if !may_lead {
+            // A node that will not acquire anything must not block its partner by giving notice.
+            Instant::NEVER
+        } else if self.identity.may_be_cloned(now) {
+            // The heartbeats may be a clone's, so they do not keep the nodes together.
+            leases.silence_end()
+        } else {
+            leases.apart_at().max(leases.silence_end())
+        };
         Situation { times, apart_at, assigned_after: leases.assigned_after() }
     }
 }

@@ -1,15 +1,24 @@
 //! Passes each received beacon to the rule that applies to its sender.
+//!
+//! A beacon lists addresses, each with a *mark* such as held or wanted. Its sender is one of these:
+//!
+//! - This node's *partner* in a pair. Its marks go to the [pair rule](super::pair_rule), which blocks those addresses.
+//! - A *rival*, which is a host that this node's leases do not bind. Its marks go to [`rivals`](super::rivals), or to
+//!   [`conflicts`](super::conflicts) if this node serves the address too.
+//! - Another node of this cluster. The leases keep the two from sharing an address, so its beacon mainly shows that the link works.
+//!
+//! Anybody on the link can forge a beacon, so the grant that it states, for which it blocks, is limited.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::time::Duration;
-use standin_leases::Plant;
+use standin_base::time::{Duration, Instant};
 use standin_leases::timing::with_drift;
+use standin_leases::{Leases, Plant};
 
 use super::frame::{self, Flags, Header, Mark, Sender};
-use super::pair_rule::Heard;
+use super::pair_rule::{Heard, Times};
 use super::partner::GRANT_MAX;
 use super::rivals::Weight;
 use super::senders::{Relation, Senders, is_same_cluster};
@@ -19,11 +28,18 @@ use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::quorum::Quorum;
 
-/// A beacon, with only those addresses that this node may serve or answer for on its link.
+/// A decoded beacon, and what its sender is to this node.
 struct Received<'a> {
     interface: &'a String,
+    /// The hardware address of the sender.
+    mac: Option<[u8; 6]>,
     from: Header<'a>,
+    /// Only the marks that concern this node.
     marks: Vec<(IpAddr, Mark<Duration>)>,
+    relation: Relation,
+    is_partner: bool,
+    /// The marks of this rival have [`Weight::Binding`].
+    is_binding: bool,
 }
 
 impl Beacons {
@@ -35,44 +51,43 @@ impl Beacons {
         parts: &Parts<'_>,
         quorum: &Quorum,
     ) {
-        let (now, leases, interface) = (cx.now, quorum.leases(), &beacon.interface);
-        let (own, times) = (self.header(now, parts, quorum), self.times(parts));
+        let now = cx.now;
+        let interface = &beacon.interface;
+        let own = self.header(now, parts, quorum);
+        let times = self.times(parts);
         let Some((mut from, sections)) = frame::decode(&beacon.payload) else { return };
-        if !from.gateways.is_empty()
-            && self
-                .partner
-                .as_ref()
-                .is_some_and(|it| it.is(&own.sender, &from.sender) && !it.rule.is_echoed(now, &times))
+        let is_partner = self.partner.as_ref().is_some_and(|partner| partner.is(&own.sender, &from.sender));
+
+        // While heartbeats pass, they carry the reports on gateways.
+        if is_partner
+            && !from.gateways.is_empty()
+            && self.partner.as_ref().is_some_and(|partner| !partner.rule.is_echoed(now, &times))
         {
             self.gateway_reports_received(now, from.sender.address, from.gateways, parts.local);
         }
-        let Some(link) = self.links.get_mut(interface) else { return };
-        let is_cut = parts.settings.plants.has(Plant::BeaconGrantIsCut);
-        from.grant = from.grant.min(if is_cut { with_drift(leases.longest_grant()) } else { GRANT_MAX });
-        let may_answer = |address| parts.addresses.state(address, quorum).may_answer();
-        // An address that a reload has removed may be on any link, until it has left.
-        let is_here = |address| match parts.local.configured(address) {
-            Some(one) => one.interfaces.contains(interface),
-            None => may_answer(address),
-        };
-        let all = sections.iter().flat_map(|(mark, addresses)| addresses.iter().map(|one| (*one, *mark)));
-        // If two interfaces share a switch, the partner may send a renewal to the hardware address of either.
-        let is_partner = self.partner.as_ref().is_some_and(|it| it.is(&own.sender, &from.sender));
-        let blocks = |mark| is_partner && matches!(mark, Mark::Held(_) | Mark::Wanted);
-        let marks: Vec<_> = all.filter(|(address, mark)| blocks(*mark) || is_here(*address)).collect();
+        if !self.links.contains_key(interface) {
+            return;
+        }
 
-        if let Some(partner) =
-            self.partner.as_mut().filter(|it| it.address == from.sender.address && !marks.is_empty())
+        from.grant = from.grant.min(grant_limit(parts, quorum.leases()));
+        let marks: Vec<_> = sections
+            .iter()
+            .flat_map(|(mark, addresses)| addresses.iter().map(|address| (*address, *mark)))
+            .filter(|(address, mark)| {
+                // If two interfaces share a switch, the partner may send a renewal to the hardware address of either.
+                let blocks_on_any_link = is_partner && matches!(mark, Mark::Held(_) | Mark::Wanted);
+                blocks_on_any_link || is_on_link(*address, interface, parts, quorum)
+            })
+            .collect();
+
+        // What the beacon shows of its sender can change the relation, so that comes first.
+        if let Some(partner) = &mut self.partner
+            && partner.address == from.sender.address
+            && !marks.is_empty()
         {
             partner.shares_addresses_with(&from.sender);
         }
-        // After a restart, only its beacons show that a listed node has missed the end of its pair.
-        let is_unheard = || parts.peers.get(from.sender.address).is_some_and(|peer| peer.heard.is_none());
-        if from.sender.is_paired
-            && own.sender.needs_majority
-            && is_same_cluster(&own.sender, &from.sender)
-            && is_unheard()
-        {
+        if has_missed_end_of_pair(&own.sender, &from.sender, parts) {
             self.former.add(now, from.sender.address);
         }
         let senders = Senders {
@@ -81,87 +96,176 @@ impl Beacons {
             former: &self.former,
             peers: parts.peers,
         };
-        let (relation, is_binding) = (senders.relation(&from.sender), senders.is_binding(&from.sender));
+        let relation = senders.relation(&from.sender);
+        let is_binding = senders.is_binding(&from.sender);
         if relation == Relation::Itself {
             return;
-        } else if relation != Relation::Rival && parts.peers.get(from.sender.address).is_some() {
-            link.hear(cx, beacon.mac, &from, own);
-            if is_partner {
-                self.track_record.beacon_arrived(interface, parts);
-            }
-        } else if let Some(mac) = beacon.mac.filter(|_| relation == Relation::Rival && !marks.is_empty())
-            && (own.sender.is_quorum_alone() || from.sender.is_quorum_alone())
-        {
-            link.hear_rival(now, mac);
         }
-        for &(address, mark) in marks.iter().filter(|(_, mark)| !matches!(mark, Mark::Held(_))) {
-            let asks = mark == Mark::Asked || mark == Mark::Wanted && relation != Relation::Partner;
-            link.is_urgent |= asks && may_answer(address);
-            self.regained.extend(link.conflicts.released(address, &from.sender).then_some(address));
-        }
-        // While a pair begins or ends, its other node follows other rules. What it wants is blocked all the same.
-        if let Some(partner) = self.partner.as_mut().filter(|it| it.address == from.sender.address) {
-            if relation != Relation::Rival {
-                let holds = marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
-                partner.beacon(now, &own.sender, &from, holds);
-            }
-            partner.rule.hear_beacon();
-            let heard = Heard { grant: from.grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
-            let it = partner.situation(now, times, leases);
-            for mark in marks.iter().filter(|(_, mark)| relation != Relation::Rival || *mark == Mark::Wanted)
-            {
-                link.is_urgent |= partner.rule.hear(now, *mark, heard, &it);
-            }
-        }
+
+        let received = Received { interface, mac: beacon.mac, from, marks, relation, is_partner, is_binding };
+        self.record_contact(cx, &received, own, parts);
+        self.hear_unheld_marks(&received, parts, quorum);
+        self.hear_partner(now, &received, &own.sender, times, quorum.leases());
         if relation == Relation::Rival && !parts.settings.plants.has(Plant::OtherClusterIsIgnored) {
-            self.hear_rival(
-                cx,
-                &Received { interface, from, marks },
-                (&own.sender, is_binding),
-                parts,
-                quorum,
-            );
+            self.hear_rival(cx, &received, &own.sender, parts, quorum);
         }
     }
 
+    /// Notes that the sender can be reached on the link, and at which hardware address.
+    fn record_contact(
+        &mut self,
+        cx: &mut Context<'_>,
+        received: &Received<'_>,
+        own: Header<'_>,
+        parts: &Parts<'_>,
+    ) {
+        let Some(link) = self.links.get_mut(received.interface) else { return };
+        let sender = &received.from.sender;
+
+        if received.relation == Relation::Rival {
+            if let Some(mac) = received.mac
+                && !received.marks.is_empty()
+                && (own.sender.is_quorum_alone() || sender.is_quorum_alone())
+            {
+                link.hear_rival(cx.now, mac);
+            }
+        } else if parts.peers.get(sender.address).is_some() {
+            link.hear(cx, received.mac, &received.from, own);
+            if received.is_partner {
+                self.track_record.beacon_arrived(received.interface, parts);
+            }
+        }
+    }
+
+    /// Takes in the addresses that the sender lists without holding them: it may ask for them, or have given them up.
+    fn hear_unheld_marks(&mut self, received: &Received<'_>, parts: &Parts<'_>, quorum: &Quorum) {
+        let Some(link) = self.links.get_mut(received.interface) else { return };
+
+        for &(address, mark) in &received.marks {
+            if matches!(mark, Mark::Held(_)) {
+                continue;
+            }
+
+            // A holder objects at once. The pair rule decides that for what the partner wants.
+            let asks =
+                mark == Mark::Asked || (mark == Mark::Wanted && received.relation != Relation::Partner);
+            if asks && parts.addresses.state(address, quorum).may_answer() {
+                link.is_urgent = true;
+            }
+
+            let has_ended_conflict = link.conflicts.released(address, &received.from.sender);
+            if has_ended_conflict {
+                self.regained.push(address);
+            }
+        }
+    }
+
+    /// Passes a beacon to the pair rule, if it comes from the partner's node address.
+    fn hear_partner(
+        &mut self,
+        now: Instant,
+        received: &Received<'_>,
+        own: &Sender,
+        times: Times,
+        leases: &Leases,
+    ) {
+        let from = &received.from;
+        let Some(partner) = &mut self.partner else { return };
+        if partner.address != from.sender.address {
+            return;
+        }
+        let Some(link) = self.links.get_mut(received.interface) else { return };
+
+        // While a pair begins or ends, its other node follows other rules, and counts as a rival.
+        let is_rival = received.relation == Relation::Rival;
+        if !is_rival {
+            let holds = received.marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
+            partner.beacon(now, own, from, holds);
+        }
+        partner.rule.hear_beacon();
+
+        let heard = Heard { grant: from.grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
+        let situation = partner.situation(now, times, leases);
+        for &(address, mark) in &received.marks {
+            // What such a rival wants is blocked all the same.
+            if !is_rival || mark == Mark::Wanted {
+                link.is_urgent |= partner.rule.hear(now, (address, mark), heard, &situation);
+            }
+        }
+    }
+
+    /// Takes in what a rival holds or wants, and yields the addresses for which it outranks this node.
     #[inline(never)]
     fn hear_rival(
         &mut self,
         cx: &mut Context<'_>,
-        Received { interface, from, marks }: &Received<'_>,
-        (own, is_binding): (&Sender, bool),
+        received: &Received<'_>,
+        own: &Sender,
         parts: &Parts<'_>,
         quorum: &Quorum,
     ) {
-        let Some(link) = self.links.get_mut(*interface) else { return };
-        let (now, mut yielded) = (cx.now, Vec::new());
+        let Some(link) = self.links.get_mut(received.interface) else { return };
+        let now = cx.now;
+        let from = &received.from;
         if from.sender.is_quorum_alone() && from.sender.founded == own.founded {
             self.former.hear(now, from.sender.address);
         }
-        for &(address, mark) in marks {
+
+        let mut yielded = Vec::new();
+        for &(address, mark) in &received.marks {
             if mark == Mark::Wanted {
                 // A former partner acquires the address after its notice, and may not hear of a new holder in time.
-                if is_binding && own.needs_majority && !quorum.leases().serves(address) {
+                if received.is_binding && own.needs_majority && !quorum.leases().serves(address) {
                     self.rivals.hear(now, address, from.sender, from.grant, Weight::Binding);
                 }
                 self.rivals.hear_wanted(now, address, &from.sender, from.grant);
             }
+
             let Mark::Held(age) = mark else { continue };
-            let own_age = self.held_since.get(&address).map_or(Duration::ZERO, |since| now.since(*since));
-            let weight = if !quorum.leases().serves(address) {
-                if is_binding { Weight::Binding } else { Weight::Advisory }
-            } else if link.conflicts.hear(now, address, (own, own_age), (from, age))
-                && !parts.settings.plants.has(Plant::OutrankedHolderStays)
-            {
-                yielded.push(address);
-                Weight::Prevailing
-            } else {
-                Weight::Advisory
-            };
+            let mut weight = Weight::Advisory;
+            if quorum.leases().serves(address) {
+                // Both hosts hold the address.
+                let own_age = self.held_since.get(&address).map_or(Duration::ZERO, |since| now.since(*since));
+                let is_outranked = link.conflicts.hear(now, address, (own, own_age), (from, age));
+                if is_outranked && !parts.settings.plants.has(Plant::OutrankedHolderStays) {
+                    yielded.push(address);
+                    weight = Weight::Prevailing;
+                }
+            } else if received.is_binding {
+                weight = Weight::Binding;
+            }
             self.rivals.hear(now, address, from.sender, from.grant, weight);
         }
+
         if !yielded.is_empty() {
             cx.notice(Notice::Yielding { addresses: yielded, at: from.sender.address });
         }
     }
+}
+
+/// The longest time for which one beacon may block an address.
+fn grant_limit(parts: &Parts<'_>, leases: &Leases) -> Duration {
+    if parts.settings.plants.has(Plant::BeaconGrantIsCut) {
+        with_drift(leases.longest_grant())
+    } else {
+        GRANT_MAX
+    }
+}
+
+/// Whether this node may serve an address on an interface, or still answers for it there.
+fn is_on_link(address: IpAddr, interface: &String, parts: &Parts<'_>, quorum: &Quorum) -> bool {
+    match parts.local.configured(address) {
+        Some(config) => config.interfaces.contains(interface),
+        // An address that a reload has removed may be on any link, until it has left.
+        None => parts.addresses.state(address, quorum).may_answer(),
+    }
+}
+
+/// Whether a listed node still acts as one of a pair, although this node needs a majority. After this node has restarted,
+/// only beacons show that.
+fn has_missed_end_of_pair(own: &Sender, sender: &Sender, parts: &Parts<'_>) -> bool {
+    sender.is_paired
+        && own.needs_majority
+        && is_same_cluster(own, sender)
+        && parts.peers.get(sender.address).is_some_and(|peer| peer.heard.is_none())
 }

@@ -1,7 +1,12 @@
 //! Whether the beacons of a pair's other node have ever arrived on each interface, and what follows if they have not.
 //!
-//! Where they have, silence means that the partner is down. Where they never have, it means nothing, so this node takes a
-//! group without consent only as [`last_held`](super::last_held) allows.
+//! The [pair rule](super::pair_rule) takes an address when the partner's beacons have stopped naming it. That is safe only
+//! where beacons pass. So each interface gets a *verdict*, which is stored until the partner changes:
+//!
+//! - **Passed.** A beacon of the partner has arrived. Silence means that the partner is down.
+//! - **Never.** None has arrived although both nodes were up. Silence means nothing, so this node takes a group without the
+//!   partner's consent only as [`last_held`](super::last_held) allows.
+//!
 //! An interface without a verdict restricts nothing: a host that has never met its partner must be able to serve.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -13,9 +18,9 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::ranks::Rank;
 
-use super::Parts;
 use super::last_held::LastHeld;
 use super::pair_rule::{PairRule, Times};
+use super::{GroupKey, Parts};
 use crate::api::beacon_types::{BeaconRecord, Passage};
 use crate::api::config::AddressConfig;
 use crate::api::host::Job;
@@ -31,23 +36,26 @@ const VERDICT_AFTER: Duration = Duration::from_secs(5);
 /// The most time that one poll counts. During a longer gap this node has stalled, and could not receive anything.
 const POLL_GAP_MAX: Duration = Duration::from_millis(250);
 
+/// The verdicts on the interfaces, and the groups that they leave unprotected.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct TrackRecord {
-    /// None if the host keeps no record.
+    /// The partner and the verdicts; `None` if the host keeps no record.
     record: Option<BeaconRecord>,
+    /// `record` has changed since it was stored.
     is_unsaved: bool,
     /// The addresses that both nodes may serve, by interface.
     shared: BTreeMap<String, Vec<IpAddr>>,
     /// For how long beacons should have arrived on each interface without a verdict.
     silences: BTreeMap<String, Duration>,
+    /// The time of the last poll.
     polled: Instant,
     /// All groups of the file, if the beacons of any interface have never passed.
     groups: Vec<Group>,
     /// The interfaces that leave a group unprotected.
     silent_interfaces: BTreeSet<String>,
     last_held: LastHeld,
-    /// `groups` has changed since the pair rule was last told what to withhold.
+    /// `groups`, or what `last_held` knows of the partner, has changed since the pair rule was last told what to withhold.
     has_changed: bool,
     /// The status had the warning at the last poll.
     has_warned: bool,
@@ -71,7 +79,7 @@ impl TrackRecord {
         }
     }
 
-    /// Follows the file, and forgets all verdicts if the partner is another.
+    /// Follows the file, and forgets all verdicts if the partner has changed.
     pub(super) fn configure(&mut self, partner: Option<IpAddr>, parts: &Parts<'_>) {
         let Some(record) = &mut self.record else { return };
         if record.partner != partner {
@@ -85,16 +93,17 @@ impl TrackRecord {
         if let Some(partner) = partner
             && config.beacons
         {
-            let own = config.addresses_for(partner).filter_map(|one| parts.local.configured(one.address));
-            for one in own {
-                for name in &one.interfaces {
-                    self.shared.entry(name.clone()).or_default().push(one.address);
+            for theirs in config.addresses_for(partner) {
+                let Some(own) = parts.local.configured(theirs.address) else { continue };
+                for name in &own.interfaces {
+                    self.shared.entry(name.clone()).or_default().push(own.address);
                 }
             }
         }
         self.find_groups(parts);
     }
 
+    /// The verdict on an interface.
     fn passage(&self, interface: &str) -> Option<Passage> {
         self.record.as_ref()?.interfaces.get(interface).copied()
     }
@@ -106,6 +115,7 @@ impl TrackRecord {
         }
     }
 
+    /// Records a verdict, and finds which groups are unprotected now.
     fn decide(&mut self, interface: &str, passage: Passage, parts: &Parts<'_>) {
         let Some(record) = &mut self.record else { return };
         record.interfaces.insert(interface.into(), passage);
@@ -124,16 +134,10 @@ impl TrackRecord {
         let elapsed = cx.now.since(self.polled).min(POLL_GAP_MAX);
         self.polled = cx.now;
 
-        if let Some(peer) = self.partner(parts).filter(|peer| peer.up) {
-            let is_expected = |name: &String, addresses: &[IpAddr]| {
-                let mut configs = addresses.iter().filter_map(|address| parts.local.configured(*address));
-                self.passage(name).is_none()
-                    && has_carrier(name)
-                    && configs.any(|one| has_link(peer, one, name))
-            };
-            let silent = self.shared.iter().filter(|(name, addresses)| is_expected(name, addresses));
-            let silent: Vec<String> = silent.map(|(name, _)| name.clone()).collect();
-            for name in silent {
+        if let Some(peer) = self.partner(parts)
+            && peer.up
+        {
+            for name in self.awaited_interfaces(peer, parts, has_carrier) {
                 let silence = self.silences.entry(name.clone()).or_default();
                 *silence = *silence + elapsed;
                 if *silence >= VERDICT_AFTER {
@@ -143,35 +147,65 @@ impl TrackRecord {
         }
 
         self.store_verdicts(cx);
-        // Otherwise `restrict` does that, which ends with the pair.
+        // While there are groups, `restrict` stores these addresses. But nothing calls it once the pair has ended.
         if self.groups.is_empty() {
             self.last_held.store(cx);
         }
 
-        let has_warning = !self.silent_interfaces.is_empty();
-        Changed::STATUS.when(core::mem::replace(&mut self.has_warned, has_warning) != has_warning)
+        let had_warning = self.has_warned;
+        self.has_warned = !self.silent_interfaces.is_empty();
+        Changed::STATUS.when(self.has_warned != had_warning)
+    }
+
+    /// The interfaces without a verdict on which beacons should arrive, because both nodes have a carrier there.
+    fn awaited_interfaces(
+        &self,
+        peer: &Peer,
+        parts: &Parts<'_>,
+        has_carrier: impl Fn(&String) -> bool,
+    ) -> Vec<String> {
+        let mut awaited = Vec::new();
+        for (name, addresses) in &self.shared {
+            if self.passage(name).is_some() || !has_carrier(name) {
+                continue;
+            }
+
+            let mut configs = addresses.iter().filter_map(|address| parts.local.configured(*address));
+            if configs.any(|config| partner_has_carrier(peer, config, name)) {
+                awaited.push(name.clone());
+            }
+        }
+        awaited
     }
 
     fn store_verdicts(&mut self, cx: &mut Context<'_>) {
-        if core::mem::take(&mut self.is_unsaved)
+        if self.is_unsaved
             && let Some(record) = &self.record
         {
             cx.run(Job::StoreBeaconRecord(record.clone()));
         }
+        self.is_unsaved = false;
     }
 
     fn partner<'a>(&self, parts: &Parts<'a>) -> Option<&'a Peer> {
         parts.peers.get(self.record.as_ref()?.partner?)
     }
 
+    /// Rebuilds `groups` and `silent_interfaces` from the file and the verdicts.
     fn find_groups(&mut self, parts: &Parts<'_>) {
         let config = &parts.settings.config;
         let mut verdicts = self.record.iter().flat_map(|record| record.interfaces.values());
-        let mut groups: BTreeMap<_, Group> = BTreeMap::new();
-        // This does not depend on the interfaces, which a host may not have yet when it boots.
-        if config.beacons && verdicts.any(|verdict| *verdict == Passage::Never) {
-            for one in &config.addresses {
-                groups.entry(group_key(one)).or_default().addresses.push(one.address);
+        let has_failed_interface = verdicts.any(|verdict| *verdict == Passage::Never);
+
+        // All groups are followed, whatever their interfaces, because a host may not have those yet when it boots.
+        let mut groups: BTreeMap<GroupKey<'_>, Group> = BTreeMap::new();
+        if config.beacons && has_failed_interface {
+            for address_config in &config.addresses {
+                groups
+                    .entry(GroupKey::of(address_config))
+                    .or_default()
+                    .addresses
+                    .push(address_config.address);
             }
         }
 
@@ -180,10 +214,11 @@ impl TrackRecord {
             if self.passage(name) != Some(Passage::Never) {
                 continue;
             }
-            for one in addresses.iter().filter_map(|address| parts.local.configured(*address)) {
-                // The beacons on any of an address's interfaces list it.
-                let is_listed = one.interfaces.iter().any(|name| self.passage(name) == Some(Passage::Passed));
-                if !is_listed && let Some(group) = groups.get_mut(&group_key(one)) {
+            for address_config in addresses.iter().filter_map(|address| parts.local.configured(*address)) {
+                // The beacons on each of an address's interfaces list it, so one on which they pass is enough.
+                let is_protected =
+                    address_config.interfaces.iter().any(|name| self.passage(name) == Some(Passage::Passed));
+                if !is_protected && let Some(group) = groups.get_mut(&GroupKey::of(address_config)) {
                     group.is_unprotected = true;
                     silent_interfaces.insert(name.clone());
                 }
@@ -211,12 +246,14 @@ impl TrackRecord {
             return;
         }
         let Some(peer) = self.partner(parts) else { return };
-        self.has_changed |=
-            self.last_held.follow_partner(peer, rule.is_echoed(cx.now, times), parts.is_stopping);
+
+        let is_echoed = rule.is_echoed(cx.now, times);
+        self.has_changed |= self.last_held.follow_partner(peer, is_echoed, parts.is_stopping);
         // The rule is due whenever the addresses of either node change.
-        if !core::mem::take(&mut self.has_changed) && !rule.is_due(cx.now) {
+        if !self.has_changed && !rule.is_due(cx.now) {
             return;
         }
+        self.has_changed = false;
 
         let mut withheld = Vec::new();
         for group in &self.groups {
@@ -235,23 +272,24 @@ impl TrackRecord {
         self.last_held.withholds_death_notice()
     }
 
+    /// The warning for the status, if beacons leave a group unprotected.
     pub(super) fn warning(&self) -> Option<Warning> {
         let interfaces: Vec<String> = self.silent_interfaces.iter().cloned().collect();
         (!interfaces.is_empty()).then_some(Warning::NoBeacons { interfaces })
     }
 }
 
-fn group_key(config: &AddressConfig) -> Result<&String, IpAddr> {
-    config.group.as_ref().ok_or(config.address)
-}
-
 /// Whether the partner has a carrier on the link that this node reaches by `interface`, and on which it serves an address.
-fn has_link(peer: &Peer, config: &AddressConfig, interface: &String) -> bool {
+fn partner_has_carrier(peer: &Peer, config: &AddressConfig, interface: &String) -> bool {
     // Details need TCP. Without them, an offer shows that there is a link.
     let Some((details, _)) = &peer.details else { return peer.lists.rank(config.address) != Rank::None };
-    let there = with_interfaces_of(config, Some(details));
-    let has_same_name = there.interfaces.contains(interface);
-    let is_on_link =
-        |name: &String| if has_same_name { name == interface } else { there.interfaces.contains(name) };
-    details.interfaces.iter().any(|one| one.up && is_on_link(&one.name))
+
+    // If the partner's interfaces have other names, any of those for the address may be on this link.
+    let partner_config = with_interfaces_of(config, Some(details));
+    let mut with_carrier = details.interfaces.iter().filter(|candidate| candidate.up);
+    if partner_config.interfaces.contains(interface) {
+        with_carrier.any(|candidate| candidate.name == *interface)
+    } else {
+        with_carrier.any(|candidate| partner_config.interfaces.contains(&candidate.name))
+    }
 }

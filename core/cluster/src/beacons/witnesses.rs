@@ -1,21 +1,28 @@
-//! A witness on the clients' link can tell which of two servers is cut off, whatever its interface is called. So it uses
-//! the interfaces that have its node addresses.
+//! The interfaces on which a witness sends and receives beacons.
+//!
+//! A *witness* is a node that only votes. If it is on the clients' link, it can tell which of two servers is cut off. Its
+//! interface there may have another name than theirs, so it also uses the interfaces that have its node addresses.
 
 use super::{Beacons, Parts};
 
+/// The interfaces that have one of this node's node addresses.
 pub(super) fn node_interfaces<'a>(parts: &Parts<'a>) -> impl Iterator<Item = &'a str> {
-    let (own, local) = (parts.settings.endpoint.ip(), parts.local);
-    let further = parts.settings.config.additional_addresses.get(&own).into_iter().flatten().copied();
-    further.chain([own]).filter_map(move |address| local.interface_of(address))
+    let own_address = parts.settings.endpoint.ip();
+    let local = parts.local;
+    let additional =
+        parts.settings.config.additional_addresses.get(&own_address).into_iter().flatten().copied();
+    additional.chain([own_address]).filter_map(move |address| local.interface_of(address))
 }
 
 impl Beacons {
-    /// Whether this node only votes, and has got a node address on a further interface, as when a network comes up late.
+    /// Whether this node is a witness with a node address on an interface that it has not opened, as when a network comes
+    /// up late.
     pub(super) fn misses_link(&self, parts: &Parts<'_>) -> bool {
         let config = &parts.settings.config;
+        // This runs with each input, so the cheap test that rules out most servers comes first.
         parts.local.configured_count() == 0
             && config.beacons
-            && node_interfaces(parts).any(|name| !self.requested.iter().any(|it| it == name))
+            && node_interfaces(parts).any(|name| !self.requested.iter().any(|requested| requested == name))
             && config.only_votes(parts.settings.endpoint.ip())
     }
 }
