@@ -13,11 +13,12 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::Membership;
 
-/// A node whose heartbeats pass has learnt of the change by then.
+/// A node whose heartbeats pass learns of a change of voters within this time.
 const LEARNS_WITHIN: Duration = Duration::from_secs(1);
 /// A node that runs sends two broadcasts within this time.
 const HEARD_WITHIN: Duration = Duration::from_millis(2_500);
 
+/// The nodes whose beacons this node respects, because they may serve under an earlier node list.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct FormerPartners {
@@ -26,8 +27,29 @@ pub(super) struct FormerPartners {
     /// The voters of the last list, if they were more than two.
     #[cfg_attr(feature = "serde", serde(default))]
     majority: Vec<IpAddr>,
-    /// For each such node, when its pair ended, and when its beacons last showed that it does not know.
-    unaware: BTreeMap<IpAddr, (Instant, Instant)>,
+    /// The nodes whose heartbeats have not named this node's list since the change.
+    unaware: BTreeMap<IpAddr, Unaware>,
+}
+
+/// A node that may not know of a change of voters.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct Unaware {
+    /// When this node learnt of the change.
+    changed_at: Instant,
+    /// When the other node's beacons last showed that it has not.
+    heard_at: Instant,
+}
+
+impl Unaware {
+    const fn since(now: Instant) -> Self {
+        Self { changed_at: now, heard_at: now }
+    }
+
+    /// Whether the node has had time to learn of the change, and still sends beacons under its old list.
+    fn is_running(self, now: Instant) -> bool {
+        self.heard_at.since(self.changed_at) > LEARNS_WITHIN && now.since(self.heard_at) < HEARD_WITHIN
+    }
 }
 
 impl FormerPartners {
@@ -35,32 +57,50 @@ impl FormerPartners {
     pub(super) fn follow(&mut self, now: Instant, own: IpAddr, membership: &Membership) -> bool {
         let list = membership.list();
         let is_pair = list.is_pair() || membership.is_pair();
-        let mut before =
-            core::mem::replace(&mut self.pair, list.voter_addresses().filter(|_| is_pair).collect());
-        if before.iter().all(|node| self.pair.contains(node)) {
+        let pair = if is_pair { list.voter_addresses().collect() } else { Vec::new() };
+        let mut left_behind = core::mem::replace(&mut self.pair, pair);
+        if left_behind.iter().all(|node| self.pair.contains(node)) {
             return false;
         }
-        let author =
-            list.get(list.made.term.leader).filter(|_| list.is_committed()).map(|entry| entry.address);
-        before.retain(|node| *node != own && Some(*node) != author);
-        self.unaware.extend(before.iter().map(|node| (*node, (now, now))));
-        !before.is_empty()
+
+        // The pair has ended. This node knows that, and so does the leader that has made a committed list.
+        left_behind.retain(|node| *node != own);
+        if list.is_committed()
+            && let Some(author) = list.get(list.made.term.leader)
+        {
+            left_behind.retain(|node| *node != author.address);
+        }
+
+        for node in &left_behind {
+            self.unaware.insert(*node, Unaware::since(now));
+        }
+        !left_behind.is_empty()
     }
 
     /// Follows the node list. Returns whether this node has just gone from a majority straight back to a pair.
     pub(super) fn follow_majority(&mut self, now: Instant, membership: &Membership) -> bool {
         let voters: Vec<IpAddr> = membership.list().voter_addresses().collect();
-        let mut demoted = core::mem::take(&mut self.majority);
-        demoted.retain(|node| membership.is_pair() && !voters.contains(node));
-        demoted.iter().for_each(|node| self.add(now, *node));
+        let former_voters = core::mem::take(&mut self.majority);
+
+        let mut has_demoted_voters = false;
+        if membership.is_pair() {
+            for node in former_voters {
+                if !voters.contains(&node) {
+                    self.add(now, node);
+                    has_demoted_voters = true;
+                }
+            }
+        }
+
         if voters.len() > 2 && membership.list().is_committed() {
             self.majority = voters;
         }
-        !demoted.is_empty()
+        has_demoted_voters
     }
 
+    /// Notes that a node may have missed a change of voters, unless that is known already.
     pub(super) fn add(&mut self, now: Instant, node: IpAddr) {
-        self.unaware.entry(node).or_insert((now, now));
+        self.unaware.entry(node).or_insert(Unaware::since(now));
     }
 
     /// A node's heartbeat has named this node's list. Returns whether that is news.
@@ -74,14 +114,13 @@ impl FormerPartners {
 
     /// A beacon shows that its sender is a quorum alone, under another list.
     pub(super) fn hear(&mut self, now: Instant, node: IpAddr) {
-        self.unaware.entry(node).and_modify(|(_, heard)| *heard = now);
+        if let Some(unaware) = self.unaware.get_mut(&node) {
+            unaware.heard_at = now;
+        }
     }
 
-    /// Those that are known to run.
+    /// The former partners that are known to run under their old list. The status warns of them.
     pub(super) fn running(&self, now: Instant) -> impl Iterator<Item = IpAddr> {
-        let runs = move |(ended, heard): (Instant, Instant)| {
-            heard.since(ended) > LEARNS_WITHIN && now.since(heard) < HEARD_WITHIN
-        };
-        self.unaware.iter().filter(move |(_, times)| runs(**times)).map(|(node, _)| *node)
+        self.unaware.iter().filter(move |(_, unaware)| unaware.is_running(now)).map(|(node, _)| *node)
     }
 }

@@ -1,7 +1,8 @@
 //! Which addresses a node of a pair may take from a silent partner, although their beacons have never passed.
 //!
-//! It may take those that it has held last, and all once the partner has died or stopped. So that never both nodes may take
-//! an address, a node forgets having held it whenever its partner gets that right:
+//! On such a link silence does not show that the partner is down. A node may then take only the addresses that it has held
+//! last, or all once the partner has died or stopped. At most one node may have that right for an address, so a node
+//! forgets having held it whenever its partner gets the right:
 //!
 //! - **The partner asks for consent.** This node sees that in the heartbeat that it echoes.
 //! - **This node stops.** Its partner heeds that only with a fresh echo, so a node that does not hear its partner forgets nothing.
@@ -22,12 +23,15 @@ use crate::transport::peers::Peer;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Contact {
     #[default]
+    /// No heartbeats arrive, so the partner may be serving.
     Silent,
+    /// The partner's heartbeats arrive.
     Heard,
-    /// It has died, or has announced its stop while it heard this node. Its next daemon takes nothing without consent.
+    /// The partner has died, or has announced its stop while it heard this node. Its next daemon takes nothing without consent.
     HasLeft,
 }
 
+/// The addresses that this node has held last, in memory and on disk.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct LastHeld {
@@ -36,7 +40,7 @@ pub(super) struct LastHeld {
     contact: Contact,
     /// The partner may take everything, because it may have heard of this node's stop.
     is_forfeited: bool,
-    /// What the next daemon would start with.
+    /// The addresses on disk, with which the next daemon would start.
     stored: BTreeSet<IpAddr>,
 }
 
@@ -47,8 +51,10 @@ impl LastHeld {
 
     /// Follows the partner's state, and this node's stop. Returns whether that has changed anything.
     pub(super) fn follow_partner(&mut self, peer: &Peer, is_echoed: bool, is_stopping: bool) -> bool {
-        let before = (self.contact, self.is_forfeited);
+        let old_contact = self.contact;
+        let was_forfeited = self.is_forfeited;
 
+        // A partner that does not hear this node keeps its addresses for its next daemon, so a stop counts only with an echo.
         let has_stopped = peer.has_stopped() && (is_echoed || self.contact == Contact::HasLeft);
         self.contact = if peer.is_dead() || has_stopped {
             Contact::HasLeft
@@ -57,21 +63,22 @@ impl LastHeld {
         } else {
             Contact::Silent
         };
+
         // A partner that stops too takes nothing any more.
         if is_stopping && peer.up {
             self.is_forfeited = !peer.has_stopped() && !peer.is_dead();
         }
 
-        before != (self.contact, self.is_forfeited)
+        self.contact != old_contact || self.is_forfeited != was_forfeited
     }
 
-    /// Follows which of the two nodes has a group.
+    /// Follows which of the two nodes has held a group last.
     pub(super) fn follow_group(&mut self, group: &[IpAddr], peer: &Peer, leases: &Leases) {
-        let is_wanted_there = group.iter().any(|address| peer.lists.holds.contains(address));
+        let is_assigned_to_partner = group.iter().any(|address| peer.lists.holds.contains(address));
         for address in group {
             if leases.is_admitted(*address) {
                 self.addresses.insert(*address);
-            } else if is_wanted_there {
+            } else if is_assigned_to_partner {
                 self.addresses.remove(address);
             }
         }
@@ -91,10 +98,12 @@ impl LastHeld {
         }
     }
 
+    /// Whether this node may acquire a group without the partner's consent.
     pub(super) fn may_take(&self, group: &[IpAddr]) -> bool {
         self.contact == Contact::HasLeft || group.iter().any(|address| self.addresses.contains(address))
     }
 
+    /// Whether the guard must send no death notice, so that it keeps the stored addresses for the next daemon.
     pub(super) fn withholds_death_notice(&self) -> bool {
         self.contact != Contact::Heard && !self.stored.is_empty()
     }

@@ -3,6 +3,8 @@
 //! Only the receiver would then count the pair as apart. The sender would see that it is heard, and wait for consent and
 //! assignments that never come. So the sender uses TCP too. If that does not help, the receiver ignores the short messages,
 //! and both see an ordinary cut in one direction.
+//!
+//! The sender notices the loss by the *echo*: each heartbeat states the number of the last one from the other node.
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::message::Message;
@@ -13,9 +15,11 @@ use super::pair_rule::Times;
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct RepeatedEcho {
+    /// The number that the partner has echoed last.
     number: u64,
-    /// When it first repeated that number.
+    /// When the partner first repeated that number.
     since: Option<Instant>,
+    /// Until when lease messages go by TCP too.
     stream_until: Instant,
 }
 
@@ -28,11 +32,12 @@ impl RepeatedEcho {
             return false;
         }
 
-        // This is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
+        // Half the time of consent is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
         let since = *self.since.get_or_insert(now);
         if now.since(since) < Duration(times.consent.0 / 2) {
             return false;
         }
+
         let is_new = !self.needs_stream(now);
         // Echoes do not show which way a heartbeat has come, so only trying without TCP shows a repair.
         self.stream_until = now + times.grant.times(2);
@@ -48,7 +53,9 @@ impl RepeatedEcho {
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ShortMessages {
+    /// When the first of these messages arrived.
     first: Option<Instant>,
+    /// When the last one arrived.
     last: Instant,
 }
 
@@ -67,7 +74,7 @@ impl ShortMessages {
         self.last = now;
         let first = *self.first.get_or_insert(now);
 
-        // These count from any node, since they warn of other holders, report a death, or carry the node list.
+        // These messages count from any node, since they warn of other holders, report a death, or carry the node list.
         let always_counts = message.as_death_notice().is_some()
             || matches!(
                 message,
