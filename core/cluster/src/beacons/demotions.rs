@@ -1,6 +1,9 @@
-//! A pair without heartbeats learns from beacons that a [demotion](crate::hooks::promotions) has not ended.
+//! Tells a node of a pair without heartbeats that its partner is still demoting a service.
 //!
-//! They have only a flag for that, which counts for all addresses.
+//! A *demotion* is the hook that takes a service out of its primary role when its address leaves a host. The new holder
+//! delays its [promotion](crate::hooks::promotions) until that has ended, so that the service does not have two primaries.
+//!
+//! Heartbeats report demotions by address. Beacons have only one flag for them, which therefore counts for all addresses.
 
 use core::net::IpAddr;
 
@@ -11,39 +14,48 @@ use super::Beacons;
 use super::frame::{Flags, Header};
 use crate::transport::peers::Peers;
 
+/// Which nodes of a pair are demoting, as far as beacons are concerned.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Demotions {
+    /// A demotion is queued or runs on this node.
     has_own: bool,
     /// Until when the flag in the partner's last beacon counts.
     partner_until: Instant,
 }
 
 impl Demotions {
-    /// What this node's beacons report.
+    /// The flags that this node's beacons are to carry.
     pub(super) const fn flags(self) -> Flags {
         if self.has_own { Flags::DEMOTING } else { Flags::empty() }
     }
 
     /// Takes in a beacon of the partner.
-    pub(super) fn hear(&mut self, now: Instant, from: &Header<'_>) {
-        self.partner_until = if from.flags.contains(Flags::DEMOTING) { now + from.grant } else { now };
+    pub(super) fn hear(&mut self, now: Instant, header: &Header<'_>) {
+        // The flag expires with the partner's grant, so that a partner that dies while demoting delays nothing for long.
+        let is_demoting = header.flags.contains(Flags::DEMOTING);
+        self.partner_until = if is_demoting { now + header.grant } else { now };
     }
 }
 
 impl Beacons {
-    /// To be called before beacons are sent.
-    pub(crate) fn follow_demotions(&mut self, mut own: impl Iterator<Item = IpAddr>) {
+    /// Notes whether this node is `demoting` any address. To be called before beacons are sent.
+    pub(crate) fn follow_demotions(&mut self, mut demoting: impl Iterator<Item = IpAddr>) {
         if let Some(partner) = &mut self.partner {
-            partner.demotions.has_own = own.next().is_some();
+            partner.demotions.has_own = demoting.next().is_some();
         }
     }
 
-    /// The partner, if its beacons show that it holds an address too, or report a demotion while its heartbeats are missing.
+    /// The partner, if its beacons show that the promotion for an address has to wait for it.
     pub(crate) fn yet_to_demote(&self, now: Instant, address: IpAddr, peers: &Peers) -> Option<Member> {
         let partner = self.partner.as_ref()?;
         let peer = peers.get(partner.address)?;
-        let is_demoting = !peer.up && !peer.is_dead() && now < partner.demotions.partner_until;
-        (is_demoting || partner.rule.has_conflict(address)).then_some(peer.member)
+
+        // While heartbeats arrive, they say which addresses are concerned, and a dead partner demotes nothing.
+        let relies_on_beacons = !peer.up && !peer.is_dead();
+        let is_demoting = relies_on_beacons && now < partner.demotions.partner_until;
+        // A partner that still holds the address has not even begun its demotion.
+        let still_holds = partner.rule.has_conflict(address);
+        (is_demoting || still_holds).then_some(peer.member)
     }
 }

@@ -1,8 +1,11 @@
-//! A host of a pair that has taken addresses over without hearing anybody may be the one that is cut off.
+//! Delays the promotion of a service on a host of a pair that may be cut off.
 //!
-//! It serves them, but does not [promote](crate::hooks::promotions) their service while the default gateways on their links are
-//! silent. The wait ends when a gateway answers, or when the partner or a neighbour is heard. It has no time limit, since a dead
-//! port stays dead.
+//! A host that has taken addresses over without hearing anybody cannot tell a dead partner from its own dead port. It serves
+//! the addresses, which harms nobody behind a dead port. But it does not run the hook that [promotes](crate::hooks::promotions)
+//! their service to primary, because the partner may still be the primary.
+//!
+//! This [`Wait`] lasts while the default gateways on the addresses' links are silent. It ends when a gateway answers, or when the
+//! partner or a *neighbour*, which is any other host on the link, is heard. It has no time limit, since a dead port stays dead.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -21,6 +24,7 @@ use crate::context::{Context, Purpose};
 use crate::reachability::gateway::{Answer, MEETS_WITHIN};
 use crate::reachability::own_addresses::is_in_network;
 
+/// All waits of this node.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Isolation {
@@ -29,23 +33,30 @@ pub(super) struct Isolation {
     is_listening: bool,
 }
 
-/// The addresses whose groups have the same links.
+/// The wait of all addresses whose groups use the same interfaces.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Wait {
+    /// The interfaces on which a sign of life ends the wait.
     interfaces: BTreeSet<String>,
+    /// The addresses whose promotion waits.
     addresses: BTreeSet<IpAddr>,
+    /// The names of their groups. A member that is acquired later joins this wait.
     groups: BTreeSet<String>,
     began: Instant,
     /// A gateway has missed a probe.
     was_silent: bool,
+    /// The log has said that the promotion waits.
     is_logged: bool,
-    /// Known once somebody has been heard. If the port has only just begun to work, the partner needs time to show what it holds.
+    /// When the wait ends, once somebody has been heard. That is not always at once: if the port has only just begun to work,
+    /// the partner needs time to show what it holds.
     ends: Option<Instant>,
 }
 
 impl Beacons {
-    /// Begins a wait for an address, unless the partner has consented. [`poll_isolation`](Self::poll_isolation) must follow.
+    /// Begins a wait for an address that this node has acquired, unless it has just heard its partner.
+    ///
+    /// A call of [`poll_isolation`](Self::poll_isolation) must follow.
     pub(crate) fn doubt_takeover(&mut self, now: Instant, address: IpAddr, parts: &Parts<'_>) {
         let Some(partner) = self.partner_address() else { return };
         let Some(config) = parts.local.configured(address) else { return };
@@ -53,32 +64,30 @@ impl Beacons {
             return;
         }
 
-        let waits = &mut self.isolation.waits;
         if let Some(group) = &config.group
-            && let Some(wait) = waits.iter_mut().find(|wait| wait.groups.contains(group))
+            && let Some(wait) = self.isolation.waits.iter_mut().find(|wait| wait.groups.contains(group))
         {
             wait.addresses.insert(address);
             return;
         }
 
+        // A partner that cannot serve the group cannot be the primary of its service either.
         let members = members_of_group(config, parts);
         let excludes_partner =
-            |member: &&AddressConfig| !member.nodes.is_empty() && !member.nodes.contains(&partner);
-        if members.iter().any(excludes_partner) || parts.settings.config.witnesses.contains(&partner) {
+            members.iter().any(|member| !member.nodes.is_empty() && !member.nodes.contains(&partner));
+        if excludes_partner || parts.settings.config.witnesses.contains(&partner) {
             return;
         }
 
-        let interfaces: BTreeSet<String> =
-            members.iter().flat_map(|member| &member.interfaces).cloned().collect();
-        let position = waits.iter().position(|wait| wait.interfaces == interfaces).unwrap_or_else(|| {
-            waits.push(Wait { interfaces, began: now, ..Wait::default() });
-            waits.len() - 1
-        });
-        waits[position].addresses.insert(address);
-        waits[position].groups.extend(config.group.clone());
+        let interfaces = members.iter().flat_map(|member| &member.interfaces).cloned().collect();
+        let wait = self.isolation.find_or_begin_wait(now, interfaces);
+        wait.addresses.insert(address);
+        if let Some(group) = &config.group {
+            wait.groups.insert(group.clone());
+        }
     }
 
-    /// This node has released an address.
+    /// Ends the wait of an address that this node has released.
     pub(crate) fn forget_takeover(&mut self, address: IpAddr) {
         self.isolation.waits.retain_mut(|wait| {
             wait.addresses.remove(&address);
@@ -86,28 +95,31 @@ impl Beacons {
         });
     }
 
-    /// Whether this node has heard nobody since it took an address over.
+    /// Whether the promotion for an address still waits.
     pub(crate) fn is_isolated_with(&self, address: IpAddr) -> bool {
         self.isolation.waits.iter().any(|wait| wait.addresses.contains(&address))
     }
 
     /// Whether the gateways on all links of an address are silent.
     pub(crate) fn seems_isolated(&self, config: &AddressConfig) -> bool {
-        let is_silent =
-            |name: &String| self.links.get(name).is_some_and(|link| link.gateway.suggests_isolation());
-        !config.interfaces.is_empty() && config.interfaces.iter().all(is_silent)
+        !config.interfaces.is_empty()
+            && config
+                .interfaces
+                .iter()
+                .all(|name| self.links.get(name).is_some_and(|link| link.gateway.suggests_isolation()))
     }
 
-    /// The host has stopped listening, and may have `heard` a neighbour on an interface.
-    pub(crate) fn listening_ended(&mut self, now: Instant, heard: Option<&str>) {
+    /// Notes that the host has stopped listening. If it has heard a neighbour, `heard_on` is the interface.
+    pub(crate) fn listening_ended(&mut self, now: Instant, heard_on: Option<&str>) {
         self.isolation.is_listening = false;
-        let Some(interface) = heard else { return };
+
+        let Some(interface) = heard_on else { return };
         for wait in self.isolation.waits.iter_mut().filter(|wait| wait.interfaces.contains(interface)) {
             wait.ends.get_or_insert(now + MEETS_WITHIN);
         }
     }
 
-    /// Returns whether a wait has ended.
+    /// Follows the gateways and the partner. Returns whether a wait has ended.
     #[inline]
     pub(crate) fn poll_isolation(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> bool {
         !self.isolation.waits.is_empty() && self.follow_waits(cx, parts)
@@ -117,31 +129,37 @@ impl Beacons {
     fn follow_waits(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> bool {
         let now = cx.now;
         let partner_heard = self.partner_heard(parts);
-        // An earlier probe may have been answered before the port died.
-        let since =
-            partner_heard.map_or(Instant::START, |heard| heard + parts.pace.timing().heartbeat.times(2));
+        // A probe from about the time when the partner was last heard may have been answered before the port died.
+        let probes_count_from = match partner_heard {
+            Some(heard) => heard + parts.pace.timing().heartbeat.times(2),
+            None => Instant::START,
+        };
 
         for wait in &mut self.isolation.waits {
             let mut links: Vec<&mut Link> =
                 self.links.values_mut().filter(|link| wait.interfaces.contains(&link.name)).collect();
             if links.is_empty() || self.partner.is_none() {
-                // The file has `beacons = false`, or the pair has ended.
+                // The configuration has `beacons = false`, or the pair has ended, so there is nothing to wait for.
                 wait.ends = Some(now);
             } else if partner_heard > Some(wait.began) {
                 wait.ends.get_or_insert(now + MEETS_WITHIN);
             } else {
                 links.retain(|link| link.is_up);
-                wait.follow_gateways(cx, links, since);
+                wait.follow_gateways(cx, links, probes_count_from);
             }
         }
 
-        let before = self.isolation.waits.len();
+        let waits_before = self.isolation.waits.len();
         self.isolation.waits.retain(|wait| wait.ends.is_none_or(|end| now < end));
+        let has_wait_ended = self.isolation.waits.len() < waits_before;
+
         self.isolation.listen(cx, parts);
-        self.isolation.waits.len() < before
+        has_wait_ended
     }
 
-    /// Consent and a death notice are recent. Without either, the partner has been silent for a whole grant.
+    /// Whether the partner was heard within the shorter of the two nodes' leases.
+    ///
+    /// That is so after a takeover by consent or after a death notice. Before any other, the partner was silent for a whole grant.
     fn has_just_heard_partner(&self, now: Instant, parts: &Parts<'_>) -> bool {
         let mut lease = parts.pace.timing().lease;
         if let Some(peer) = self.partner_address().and_then(|partner| parts.peers.get(partner))
@@ -155,8 +173,9 @@ impl Beacons {
     /// When the last heartbeat, death notice or beacon of the partner arrived.
     fn partner_heard(&self, parts: &Parts<'_>) -> Option<Instant> {
         let partner = self.partner_address()?;
-        let beacon = self.links.values().filter_map(|link| link.contacts.get(&partner)?.heard).max();
-        beacon.max(parts.peers.get(partner)?.heard)
+        let peer = parts.peers.get(partner)?;
+        let last_beacon = self.links.values().filter_map(|link| link.contacts.get(&partner)?.heard).max();
+        last_beacon.max(peer.heard)
     }
 }
 
@@ -165,7 +184,14 @@ impl Isolation {
         self.waits.iter().filter_map(|wait| wait.ends).min().unwrap_or(Instant::NEVER)
     }
 
-    /// Has the host listen for neighbours while anybody is awaited.
+    fn find_or_begin_wait(&mut self, now: Instant, interfaces: BTreeSet<String>) -> &mut Wait {
+        match self.waits.iter().position(|wait| wait.interfaces == interfaces) {
+            Some(index) => &mut self.waits[index],
+            None => self.waits.push_mut(Wait { interfaces, began: now, ..Wait::default() }),
+        }
+    }
+
+    /// Has the host listen for neighbours on the interfaces of all waits whose end is not known yet.
     fn listen(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let open = self.waits.iter().filter(|wait| wait.ends.is_none());
         let interfaces: BTreeSet<&String> = open.flat_map(|wait| &wait.interfaces).collect();
@@ -173,6 +199,7 @@ impl Isolation {
             return;
         }
 
+        // The host needs only one held address of each network to recognise the neighbours in it.
         let places = parts.local.held().flat_map(|place| parts.local.held_places(place.address));
         let mut networks: Vec<Placed> =
             places.filter(|place| interfaces.contains(&place.interface)).collect();
@@ -181,15 +208,16 @@ impl Isolation {
                 && next.prefix == kept.prefix
                 && is_in_network(next.address, kept.address, kept.prefix)
         });
+
         self.is_listening = true;
         cx.start(Purpose::AwaitNeighbour, Job::AwaitNeighbour(networks));
     }
 }
 
 impl Wait {
-    /// Follows the probes that were sent on its working `links` `since` that time.
+    /// Follows the probes on this wait's working `links`. An answer counts only if its probe was sent at `since` or later.
     fn follow_gateways(&mut self, cx: &mut Context<'_>, links: Vec<&mut Link>, since: Instant) {
-        let mut is_asked = false;
+        let mut has_gateway = false;
         let mut is_unreachable = false;
         for link in links {
             let answer = link.gateway.answer_since(since);
@@ -197,6 +225,7 @@ impl Wait {
                 Answer::Given { settled } => {
                     self.ends = Some(self.ends.map_or(settled, |end| end.min(settled)));
                 }
+                // The answer is too old to count, so the link probes again at once.
                 Answer::Outdated => link.gateway.outdate(since),
                 Answer::Silent => {
                     self.was_silent = true;
@@ -204,13 +233,15 @@ impl Wait {
                 }
                 Answer::Pending | Answer::NotAsked => {}
             }
-            is_asked |= answer != Answer::NotAsked;
+            has_gateway |= answer != Answer::NotAsked;
         }
 
-        // A default route from DHCP or a router's advertisement expires behind a dead port, so its loss ends no wait.
-        if !is_asked && !self.was_silent {
+        // Without a gateway to ask, this node does not wait. But a default route from DHCP or a router's advertisement expires
+        // behind a dead port, so the loss of a gateway that was silent ends no wait.
+        if !has_gateway && !self.was_silent {
             self.ends = Some(cx.now);
         }
+
         if is_unreachable && self.ends.is_none() && !self.is_logged {
             self.is_logged = true;
             cx.notice(Notice::PromotionWaits { addresses: self.addresses.iter().copied().collect() });
@@ -223,6 +254,7 @@ fn members_of_group<'a>(config: &'a AddressConfig, parts: &Parts<'a>) -> Vec<&'a
     if config.group.is_none() {
         return [config].into();
     }
+
     let members = parts.settings.config.addresses.iter().filter(|other| other.group == config.group);
     members.filter_map(|member| parts.local.configured(member.address)).collect()
 }

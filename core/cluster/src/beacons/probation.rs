@@ -1,14 +1,18 @@
-//! After a start, an isolation, or the return of a carrier or an own address, a node takes no address from a peer until the link has shown that it works.
+//! Keeps a node from taking addresses from a peer until its link has shown that it works.
 //!
-//! Mostly the first reply shows that, if the host still has its default route. Otherwise failback could be quicker than the rule of the [gateway](crate::reachability::gateway).
+//! A link is *on probation* after a start, an isolation, or the return of its carrier or of an own address. Without that, an
+//! address could fail back to a host behind a dead port before the rule of the [gateway](crate::reachability::gateway) notices.
+//! Mostly the first reply to a ping ends the probation, if the host still has its default route.
+//!
+//! A probation only lowers this node's rank for addresses that a running peer holds, so it delays no failover.
 
-use alloc::string::String;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
+use super::dead_ports::DeadPorts;
 use super::link::Link;
 use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
@@ -16,14 +20,16 @@ use crate::api::config::AddressConfig;
 use crate::changes::Changed;
 use crate::transport::peers::Peers;
 
-/// By then a node that is cut off knows it, unless nobody vouches for the gateway.
+/// The length of a probation. By its end a node that is cut off knows it, unless nobody vouches for the gateway.
 const LASTS: Duration = Duration::from_millis(2_500);
 
+/// The state of one link's probation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Probation {
-    /// No peer has held an address since the link came up.
+    /// The link is unproven, but no peer has held an address since, so the time has not begun to run.
     Pending,
+    /// The probation runs. It ends at this time, or once the gateway has had all its probes if that is later.
     Until(Instant),
     #[default]
     Over,
@@ -36,75 +42,118 @@ impl Probation {
 }
 
 impl Link {
-    /// A problem of the interface has ended. If that was a lost address, the verdict on its route may be still to come.
+    /// Notes that a problem of the interface has ended. If that was a lost address, the default route may have gone with it.
     pub(crate) fn problem_ended(&mut self) {
         if self.probation == Probation::Over && self.default_route.may_be_lost() {
             self.probation = Probation::Pending;
         }
     }
+
+    /// The state that this link's probation should have now.
+    fn next_probation(&self, now: Instant, ports: &DeadPorts, parts: &Parts<'_>) -> Probation {
+        if self.seems_to_work(parts) && !self.default_route.may_be_lost() {
+            return Probation::Over;
+        }
+
+        match self.probation {
+            Probation::Pending if self.has_holding_peer(ports, parts.peers) => Probation::Until(now + LASTS),
+            Probation::Until(end) if now >= end && !self.gateway.is_undecided() => Probation::Over,
+            Probation::Pending | Probation::Until(_) | Probation::Over => self.probation,
+        }
+    }
+
+    /// Whether something has shown that the port is not dead, or no probe could show that it is.
+    fn seems_to_work(&self, parts: &Parts<'_>) -> bool {
+        let has_reply =
+            self.pinged.is_some() && self.contacts.values().any(|contact| contact.replied >= self.pinged);
+
+        // Behind a dead port, such a node would hear no peer from which it could take an address.
+        let own = parts.settings.endpoint.ip();
+        let has_one_node_address = !parts.settings.config.additional_addresses.contains_key(&own);
+        let carries_all_heartbeats = has_one_node_address && self.has_address(own, parts.local);
+
+        let is_unconfigured = self.gateway.lacks_default_route() && !parts.local.has_own_address(&self.name);
+        let may_be_cut_off = self.gateway.may_be_silent() || is_unconfigured;
+
+        has_reply || carries_all_heartbeats || !may_be_cut_off
+    }
+
+    /// Whether a running peer that should be on this link holds any address.
+    fn has_holding_peer(&self, ports: &DeadPorts, peers: &Peers) -> bool {
+        peers
+            .iter()
+            .any(|(node, peer)| peer.up && !peer.lists.holds.is_empty() && ports.expects(node, &self.name))
+    }
+
+    /// Whether the host has lost the default route that `address` would need on this link.
+    fn has_lost_route_for(&self, address: IpAddr) -> bool {
+        self.default_route.may_be_lost()
+            && self.gateway.lacks_default_route()
+            && (address.is_ipv4() || self.default_route.has_lost_ipv6_route())
+    }
 }
 
 impl Beacons {
+    /// Begins and ends the probations of all links.
     pub(crate) fn poll_probation(&mut self, now: Instant, parts: &Parts<'_>) -> Changed {
-        let mut has_changed = false;
+        let mut has_begun_or_ended = false;
         for link in self.links.values_mut().filter(|link| link.probation != Probation::Over) {
-            let has_holder = parts.peers.iter().any(|(at, peer)| {
-                peer.up && !peer.lists.holds.is_empty() && self.ports.expects(at, &link.name)
-            });
-            let own = parts.settings.endpoint.ip();
-            let carries_all_heartbeats = !parts.settings.config.additional_addresses.contains_key(&own)
-                && parts.local.interface_of(own).is_some_and(|name| name == link.name);
-            let has_reply =
-                link.pinged.is_some() && link.contacts.values().any(|it| it.replied >= link.pinged);
-            let may_be_cut_off = link.gateway.may_be_silent()
-                || link.gateway.lacks_default_route() && !parts.local.has_own_address(&link.name);
-            let works = has_reply || carries_all_heartbeats || !may_be_cut_off;
-            let next = match link.probation {
-                _ if works && !link.default_route.may_be_lost() => Probation::Over,
-                Probation::Until(end) if now >= end && !link.gateway.is_undecided() => Probation::Over,
-                Probation::Pending if has_holder => Probation::Until(now + LASTS),
-                Probation::Pending | Probation::Until(_) | Probation::Over => link.probation,
-            };
-            has_changed |= core::mem::replace(&mut link.probation, next).is_running() != next.is_running();
+            let next = link.next_probation(now, &self.ports, parts);
+            has_begun_or_ended |= next.is_running() != link.probation.is_running();
+            link.probation = next;
         }
-        // What this node has acquired meanwhile is no longer withheld, or a peer would take it back.
-        let held = parts.local.held_revision();
-        let has_acquired = core::mem::replace(&mut self.reachability.held_revision, held) != held;
-        Changed::OFFERS.when(has_changed || has_acquired && self.is_on_probation())
+
+        // This node must stop withholding what it has acquired meanwhile, or a peer would take that back.
+        let held_revision = parts.local.held_revision();
+        let has_held_changed = held_revision != self.reachability.held_revision;
+        self.reachability.held_revision = held_revision;
+
+        Changed::OFFERS.when(has_begun_or_ended || (has_held_changed && self.is_on_probation()))
     }
 
+    /// Whether a probation runs on any link.
     pub(crate) fn is_on_probation(&self) -> bool {
         self.links.values().any(|link| link.probation.is_running())
     }
 
-    /// The interface on which an address would lack the default route that this host has had, if it has no better one.
-    /// That needs no peer's word, unlike the verdict that takes addresses from a holder.
+    /// The first usable interface of an address, if the host has lost its default route on all of them.
+    ///
+    /// Unlike the verdict that takes addresses from a holder, this needs no peer to vouch for the gateway.
     pub(crate) fn lost_route_for<'c>(&self, config: &'c AddressConfig) -> Option<&'c str> {
-        let has_lost_route = |link: &Link| {
-            link.default_route.may_be_lost()
-                && link.gateway.lacks_default_route()
-                && (config.address.is_ipv4() || link.default_route.has_lost_ipv6_route())
-        };
-        let is_usable = |name: &&String| self.links.get(*name).is_none_or(|link| link.is_up);
-        let mut usable = config.interfaces.iter().filter(is_usable);
-
-        let first = usable.clone().next()?;
-        usable.all(|name| self.links.get(name).is_some_and(has_lost_route)).then_some(first)
+        let mut first_usable = None;
+        for name in &config.interfaces {
+            // An interface without beacons is never probed, so this node has to assume that it works.
+            let link = self.links.get(name)?;
+            if !link.is_up {
+                continue;
+            }
+            if !link.has_lost_route_for(config.address) {
+                return None;
+            }
+            first_usable.get_or_insert(name.as_str());
+        }
+        first_usable
     }
 
     /// Makes this node impaired for what peers hold on the links that are on probation.
     pub(crate) fn withhold_on_probation(&self, lists: &mut Lists, local: &LocalAddresses, peers: &Peers) {
-        if !self.is_on_probation() {
-            return;
+        if self.is_on_probation() {
+            lists.lower(Rank::Impaired, |_, address| self.is_withheld_on_probation(address, local, peers));
         }
-        let works = |name: &String| {
-            self.links.get(name).is_none_or(|link| link.is_up && !link.probation.is_running())
-        };
-        let is_withheld = |address: &IpAddr| {
-            (!local.holds(*address) || self.partner_keeps(*address) == Some(true))
-                && local.configured(*address).is_some_and(|one| !one.interfaces.iter().any(works))
-                && peers.iter().any(|(_, peer)| peer.up && peer.lists.holds.contains(address))
-        };
-        lists.lower(Rank::Impaired, |_, address| is_withheld(&address));
+    }
+
+    fn is_withheld_on_probation(&self, address: IpAddr, local: &LocalAddresses, peers: &Peers) -> bool {
+        // A probation takes nothing from this node, unless it has to yield the address to its partner anyway.
+        let keeps_address = local.holds(address) && self.partner_keeps(address) != Some(true);
+        if keeps_address {
+            return false;
+        }
+
+        let Some(config) = local.configured(address) else { return false };
+        let has_proven_link = config
+            .interfaces
+            .iter()
+            .any(|name| self.links.get(name).is_none_or(|link| link.is_up && !link.probation.is_running()));
+        !has_proven_link && peers.iter().any(|(_, peer)| peer.up && peer.lists.holds.contains(&address))
     }
 }
