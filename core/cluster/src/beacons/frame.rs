@@ -1,4 +1,18 @@
-//! The beacon frame. Its format is frozen: `docs/development/beacons.md` specifies it.
+//! Encodes and decodes beacons: the Ethernet frames in which a node lists the addresses that it holds or wants.
+//!
+//! A frame has these parts, in this order:
+//!
+//! 1. The *header* names the [`Sender`], its node list and the length of its grant.
+//! 2. Each *section* is a list of addresses with one [`Mark`], such as "held".
+//! 3. The *trailer* identifies the sender's daemon, and has its clock reading and its [echoes](Echo).
+//! 4. Reports on gateways may follow.
+//!
+//! A *pair* is a cluster of two voters. Its nodes, each the other's *partner*, keep serving when heartbeats fail, so they
+//! rely on beacons to avoid split brain. Separate clusters on one link rely on them too. Dropping a frame could therefore
+//! hide a holder, and [`decode`] accepts every beacon whose header and sections are complete. Anybody on the link can send
+//! a frame, so it also limits the number of addresses.
+//!
+//! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};
@@ -9,72 +23,99 @@ use standin_leases::lists::{Addresses, fitting_addresses, put_addresses, take_ad
 use standin_leases::node_list::GENERATION_SHIFT;
 use standin_leases::ranks::Rank;
 
-use super::gateway_reports;
 use crate::api::beacon_types::{BEACON_BYTES_MAX, BEACON_MAGIC};
+use crate::reachability::gateway_reports;
 
 /// The most addresses in one frame, which bounds the work that it causes.
 const ADDRESSES_MAX: usize = 1_024;
-/// The header and the trailer, without echoes.
+/// The size of the header and the trailer, without echoes.
 const HEADER_BYTES: usize = 54 + 17;
 /// The most echoes in one frame.
 pub(super) const ECHOES_MAX: usize = 3;
+/// The size of an [`Echo`].
 const ECHO_BYTES: usize = 12;
 /// The room that each frame leaves for echoes and for the reports on gateways.
 const RESERVED_BYTES: usize = ECHOES_MAX * ECHO_BYTES + 1 + gateway_reports::BYTES_MAX;
-/// A section's mark, age and number of blocks.
+/// The room for sections in one frame.
+const BODY_BYTES_MAX: usize = BEACON_BYTES_MAX - HEADER_BYTES - RESERVED_BYTES;
+/// The size of a section without its addresses: the mark, the age and the length of the address list.
 const SECTION_BYTES: usize = 9;
 
+// The first byte of a section encodes its mark.
+const KIND_HELD: u8 = 1;
+const KIND_WANTED: u8 = 2;
+const KIND_ASKED: u8 = 3;
+const KIND_STANDBY: u8 = 4;
+const KIND_IMPAIRED: u8 = 5;
+
+// A standby has no age, so a section of `KIND_STANDBY` uses that field for the sender's fitness.
+const STANDBY_LAST_RESORT: u32 = 0;
+const STANDBY_READY: u32 = 1;
+const STANDBY_OUTWEIGHED: u32 = 2;
+
 bitflags::bitflags! {
+    /// The flags in the header of a frame.
     #[derive(Clone, Copy, Debug, PartialEq, Eq)]
     pub(crate) struct Flags: u8 {
         /// The other nodes of the sender's list are to reply.
         const PING = 1;
+        /// The frame replies to a ping.
         const REPLY = 2;
         /// The sender is in a pair, and receives its partner's beacons on this link.
         const HEARS_PARTNER = 4;
-        /// [`Sender::is_paired`].
+        /// Encodes [`Sender::is_paired`].
         const PAIRED = 8;
         /// The sender of this reply has just stalled, so the ping may be of any age.
         const LATE = 16;
-        /// [`Sender::needs_majority`].
+        /// Encodes [`Sender::needs_majority`].
         const MAJORITY = 32;
-        /// [`Sender::has_partner`].
+        /// Encodes [`Sender::has_partner`].
         const HAS_PARTNER = 64;
         /// The sender is in a pair, and the demotion of some address is queued or runs there.
         const DEMOTING = 128;
     }
 }
 
+/// The flags that describe the sender. In a decoded [`Header`] they are fields of the [`Sender`] instead.
+const SENDER_FLAGS: Flags = Flags::PAIRED.union(Flags::MAJORITY).union(Flags::HAS_PARTNER);
+
 /// What a beacon says of an address. `Time` is a point in time at the sender, and an age in a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Mark<Time> {
-    /// The sender serves it, and has served its group since then.
+    /// The sender serves the address, and has served its group since this time.
     Held(Time),
-    /// The sender is in a pair, and is about to acquire it or is still releasing it.
+    /// The sender is in a pair, and is about to acquire the address or is still releasing it.
     Wanted,
-    /// The sender asks whether another cluster serves it.
+    /// The sender asks whether another cluster serves the address.
     Asked,
-    /// The sender leaves it to its partner, but could serve its whole group.
+    /// The sender leaves the address to its partner, but could serve its whole group as a last resort.
     Standby,
-    /// The same, and none of the group's `serve-last` checks is down.
+    /// The sender is a standby, and none of the group's `serve-last` checks is down.
     Ready,
-    /// The same, but the sender is impaired.
+    /// The sender is a standby, but is impaired.
     Impaired,
-    /// As `Ready`, but failed weighted checks would cost the sender the group.
+    /// The sender would be `Ready`, but its failed weighted checks would cost it the group.
     Outweighed,
 }
 
-/// How well a node of a pair could serve a group, the worst first. These are the leader's ranks, and a trace of its scores.
+/// How well a node of a pair could serve a group, the worst first.
+///
+/// The levels follow the [`Rank`]s by which a leader places addresses. Beacons carry no scores, so `Outweighed` stands in for
+/// a low score.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Fitness {
-    /// No holder yields to it, so its beacons do not say that it stands by.
+    /// No holder yields to such a node, so its beacons do not say that it stands by.
     #[default]
     Useless,
+    /// The node may be cut off from some clients, or has lately failed to serve the group.
     Impaired,
+    /// One of the group's `serve-last` checks is down, or a failed service may be tried again.
     LastResort,
+    /// The node has the full rank, but its failed weighted checks would cost it the group.
     Outweighed,
+    /// Nothing speaks against the node.
     Full,
 }
 
@@ -89,7 +130,7 @@ impl Fitness {
         }
     }
 
-    /// The mark of such a standby.
+    /// The mark with which a standby announces this fitness.
     pub(super) const fn mark<Time>(self) -> Option<Mark<Time>> {
         match self {
             Self::Useless => None,
@@ -102,7 +143,7 @@ impl Fitness {
 }
 
 impl<Time> Mark<Time> {
-    /// What it states, if it is a standby's.
+    /// The fitness that this mark announces, if it is the mark of a standby.
     pub(super) const fn fitness(&self) -> Option<Fitness> {
         match self {
             Self::Impaired => Some(Fitness::Impaired),
@@ -115,7 +156,7 @@ impl<Time> Mark<Time> {
 }
 
 impl Mark<Instant> {
-    /// This mark in a frame that is sent now.
+    /// Converts the mark for a frame that is sent `now`. Hosts share no clock, so a frame states ages.
     #[must_use]
     pub fn aged(self, now: Instant) -> Mark<Duration> {
         match self {
@@ -130,45 +171,54 @@ impl Mark<Instant> {
     }
 }
 
-/// A node, and the node list that it uses.
+/// The node that sends a beacon, and the node list that it uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Sender {
+    /// The node's own address, not a virtual IP.
     pub(super) address: IpAddr,
+    /// Identifies the node list: nodes with equal names use the same list.
     pub(super) list_name: u64,
-    /// When its cluster was founded; 0 if that is unknown.
+    /// When the cluster was founded, which tells clusters apart; 0 if that is unknown.
     pub(super) founded: u64,
     /// The term in which the list was made, and its number in that term.
     pub(super) version: (u64, u32),
-    /// It follows the rule of a pair.
+    /// Whether the node is one of a pair.
     pub(super) is_paired: bool,
-    /// It is no quorum alone.
+    /// Whether the node needs grants from other voters to serve an address.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) needs_majority: bool,
-    /// It is in a pair, and has lately received heartbeats or beacons from a partner of its own cluster.
+    /// Whether the node is in a pair, and has lately received heartbeats or beacons from a partner of its own cluster.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) has_partner: bool,
-    /// Tells its daemon from all others, also from that of a cloned host.
+    /// Tells the node's daemon from all others, also from that of a cloned host; 0 if the frame has no trailer.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) daemon: u64,
-    /// In a pair, a digest of the two voters.
+    /// In a pair, a digest of the two voters; otherwise 0.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) pair: u32,
 }
 
 impl Sender {
+    /// Whether the node can serve without any other, as a single voter or a node of a pair can.
     pub(super) const fn is_quorum_alone(&self) -> bool {
         self.is_paired || !self.needs_majority
     }
 
-    /// Whether it knows when its cluster was founded. It learns that when the first node list is committed.
+    /// Whether the node knows when its cluster was founded. It learns that when the first node list is committed.
     pub(super) const fn knows_cluster(&self) -> bool {
         self.founded != 0
     }
 
-    /// How often the quorum of its cluster has been forced.
+    /// How often the quorum of the node's cluster has been forced.
     pub(super) const fn generation(&self) -> u64 {
-        self.version.0 >> GENERATION_SHIFT
+        let (term, _) = self.version;
+        term >> GENERATION_SHIFT
+    }
+
+    /// Whether both are the same daemon. A cloned host has the same node address, but another daemon.
+    pub(super) fn is_same_daemon(&self, other: &Self) -> bool {
+        self.address == other.address && self.daemon == other.daemon
     }
 
     /// Whether both could be in the same pair. A sender that does not name its pair's voters could be in any.
@@ -193,87 +243,92 @@ impl Stamp {
     }
 }
 
-/// The last stamps that have arrived from other daemons, which hold some of the sender's addresses.
-pub(super) type Echoes = [Option<(u64, Stamp)>; ECHOES_MAX];
+/// Returns another daemon's latest clock reading to it, which proves that the sender hears that daemon.
+///
+/// Only daemons that hold the same address echo each other: see [`conflicts`](super::conflicts).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Echo {
+    pub(super) daemon: u64,
+    pub(super) stamp: Stamp,
+}
 
+/// The echoes of one frame.
+pub(super) type Echoes = [Option<Echo>; ECHOES_MAX];
+
+/// Everything in a frame except its sections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Header<'a> {
     pub(super) sender: Sender,
+    /// The length of the sender's grant, which bounds how long it may serve after this beacon.
     pub(super) grant: Duration,
     pub(crate) flags: Flags,
+    /// The sender's clock when it sent the frame.
     pub(super) sent: Stamp,
     pub(super) echoes: Echoes,
-    /// The [reports on gateways](gateway_reports) of a pair's node that is apart.
+    /// The [reports on gateways](gateway_reports), which a pair sends here while its heartbeats fail.
     pub(super) gateways: &'a [u8],
 }
 
-/// The addresses of one frame.
+/// The fields that follow the sections.
+#[derive(Default)]
+struct Trailer {
+    daemon: u64,
+    pair: u32,
+    sent: Stamp,
+    echoes: Echoes,
+}
+
+/// The addresses of one frame, by their marks.
 pub(crate) type Sections<Time> = Vec<(Mark<Time>, Addresses)>;
 
-/// Divides marked addresses into frames.
-pub(super) fn pack(mut all: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instant>> {
-    all.sort_unstable();
-    let (mut frames, mut bytes_left, mut count_left) = (Vec::<Sections<Instant>>::new(), 0_usize, 0);
-    for alike in all.chunk_by(|one, next| one.0 == next.0) {
-        let addresses: Vec<IpAddr> = alike.iter().map(|(_, address)| *address).collect();
-        let mut left = &addresses[..];
-        while !left.is_empty() {
-            let (count, bytes) = fitting_addresses(
-                &left[..left.len().min(count_left)],
-                bytes_left.saturating_sub(SECTION_BYTES),
-            );
-            if let Some(frame) = frames.last_mut().filter(|_| count > 0) {
-                frame.push((alike[0].0, left[..count].iter().copied().collect()));
-                (left, bytes_left, count_left) =
-                    (&left[count..], bytes_left - SECTION_BYTES - bytes, count_left - count);
+/// Divides marked addresses into frames, each of which can be decoded without the others.
+pub(super) fn pack(mut marked: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Instant>> {
+    // Sorting brings equal marks together, and adjacent addresses, which take less room.
+    marked.sort_unstable();
+
+    // The room that is left in the last frame. There is none before the first.
+    let mut bytes_left: usize = 0;
+    let mut addresses_left = 0;
+    let mut frames: Vec<Sections<Instant>> = Vec::new();
+
+    for same_mark in marked.chunk_by(|(mark, _), (next_mark, _)| mark == next_mark) {
+        let (mark, _) = same_mark[0];
+        let addresses: Vec<IpAddr> = same_mark.iter().map(|(_, address)| *address).collect();
+
+        let mut unpacked = &addresses[..];
+        while !unpacked.is_empty() {
+            let candidates = &unpacked[..unpacked.len().min(addresses_left)];
+            let (count, bytes) = fitting_addresses(candidates, bytes_left.saturating_sub(SECTION_BYTES));
+
+            if count > 0
+                && let Some(frame) = frames.last_mut()
+            {
+                frame.push((mark, unpacked[..count].iter().copied().collect()));
+                unpacked = &unpacked[count..];
+                bytes_left -= SECTION_BYTES + bytes;
+                addresses_left -= count;
             } else {
                 frames.push(Vec::new());
-                (bytes_left, count_left) = (BEACON_BYTES_MAX - HEADER_BYTES - RESERVED_BYTES, ADDRESSES_MAX);
+                bytes_left = BODY_BYTES_MAX;
+                addresses_left = ADDRESSES_MAX;
             }
         }
     }
     frames
 }
 
+/// Encodes one of the frames that [`pack`] has returned. Ages count up to `now`.
 pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instant>, Addresses)]) -> Vec<u8> {
-    let Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair } =
-        header.sender;
-    let mut flags = header.flags;
-    flags.set(Flags::PAIRED, is_paired);
-    flags.set(Flags::MAJORITY, needs_majority);
-    flags.set(Flags::HAS_PARTNER, has_partner);
     let mut bytes = Vec::with_capacity(128);
     let mut out = Writer::new(&mut bytes);
-    out.bytes(&BEACON_MAGIC);
-    out.bytes(&[flags.bits(), sections.len() as u8]);
-    out.bytes(&match address {
-        IpAddr::V4(four) => four.to_ipv6_mapped().octets(),
-        IpAddr::V6(six) => six.octets(),
-    });
-    out.u32_le(header.grant.0.try_into().unwrap_or(u32::MAX));
-    [list_name, founded, version.0].into_iter().for_each(|number| out.u64_le(number));
-    out.u32_le(version.1);
+
+    encode_header(&mut out, header, sections.len());
     for (mark, addresses) in sections {
-        let (kind, millis) = match mark.aged(now) {
-            Mark::Held(age) => (1, (age.0 / 1_000).try_into().unwrap_or(u32::MAX)),
-            Mark::Wanted => (2, 0),
-            Mark::Asked => (3, 0),
-            Mark::Standby => (4, 0),
-            Mark::Ready => (4, 1),
-            Mark::Outweighed => (4, 2),
-            Mark::Impaired => (5, 0),
-        };
-        out.u8(kind);
-        out.u32_le(millis);
+        encode_mark(&mut out, mark.aged(now));
         put_addresses(&mut out, addresses);
     }
-    out.u64_le(daemon);
-    out.all_u32_le([pair, header.sent.0]);
-    out.u8(header.echoes.iter().flatten().count() as u8);
-    for (daemon, stamp) in header.echoes.into_iter().flatten() {
-        out.u64_le(daemon);
-        out.u32_le(stamp.0);
-    }
+    encode_trailer(&mut out, header);
+
     if !header.gateways.is_empty() {
         out.u8(header.gateways.len() as u8);
         out.bytes(header.gateways);
@@ -281,56 +336,154 @@ pub(super) fn encode(now: Instant, header: &Header<'_>, sections: &[(Mark<Instan
     bytes
 }
 
-/// None for anything but a beacon. Unknown flags, unknown marks and trailing bytes are left to later releases.
-pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
-    let mut from = Reader::new(bytes[..bytes.len().min(BEACON_BYTES_MAX)].strip_prefix(&BEACON_MAGIC)?);
-    let [flags, count] = *from.array().ok()?;
-    let address = Ipv6Addr::from(*from.array::<16>().ok()?).to_canonical();
-    let grant = Duration(from.u32_le().ok()?.into());
-    let (list_name, founded) = (from.u64_le().ok()?, from.u64_le().ok()?);
-    let (version, flags) = ((from.u64_le().ok()?, from.u32_le().ok()?), Flags::from_bits_truncate(flags));
-    let (mut sections, mut count_left) = (Vec::new(), ADDRESSES_MAX);
-    for _ in 0..count {
-        let (kind, millis, addresses) =
-            (from.u8().ok()?, from.u32_le().ok()?, take_addresses(&mut from).ok()?);
-        count_left = count_left.checked_sub(addresses.len())?;
-        let mark = match kind {
-            1 => Mark::Held(Duration::from_millis(millis.into())),
-            2 => Mark::Wanted,
-            3 => Mark::Asked,
-            4 if millis == 0 => Mark::Standby,
-            4 if millis == 2 => Mark::Outweighed,
-            4 => Mark::Ready,
-            5 => Mark::Impaired,
-            _ => continue,
-        };
-        sections.push((mark, addresses));
-    }
-    // Whoever has sent a frame that ends here may serve its addresses, so the marks count all the same.
-    let (daemon, pair, sent, echoes) = decode_trailer(&mut from).unwrap_or_default();
-    let gateways = from.u8().and_then(|length| from.bytes(length.into())).unwrap_or_default();
-    let of_sender = [Flags::PAIRED, Flags::MAJORITY, Flags::HAS_PARTNER];
-    let [is_paired, needs_majority, has_partner] = of_sender.map(|flag| flags.contains(flag));
-    let sender =
-        Sender { address, list_name, founded, version, is_paired, needs_majority, has_partner, daemon, pair };
-    Some((
-        Header { sender, grant, flags: flags - Flags::from_iter(of_sender), sent, echoes, gateways },
-        sections,
-    ))
+fn encode_header(out: &mut Writer<'_>, header: &Header<'_>, section_count: usize) {
+    let sender = &header.sender;
+    let (term, number_in_term) = sender.version;
+    let address = match sender.address {
+        IpAddr::V4(ipv4) => ipv4.to_ipv6_mapped(),
+        IpAddr::V6(ipv6) => ipv6,
+    };
+
+    let mut flags = header.flags;
+    flags.set(Flags::PAIRED, sender.is_paired);
+    flags.set(Flags::MAJORITY, sender.needs_majority);
+    flags.set(Flags::HAS_PARTNER, sender.has_partner);
+
+    out.bytes(&BEACON_MAGIC);
+    out.u8(flags.bits());
+    out.u8(section_count as u8);
+    out.bytes(&address.octets());
+    out.u32_le(header.grant.0.try_into().unwrap_or(u32::MAX));
+    out.u64_le(sender.list_name);
+    out.u64_le(sender.founded);
+    out.u64_le(term);
+    out.u32_le(number_in_term);
 }
 
-/// The daemon, its pair, the time of sending and the echoes; none if the frame ends early.
-fn decode_trailer(from: &mut Reader<'_>) -> Option<(u64, u32, Stamp, Echoes)> {
-    let (daemon, pair, sent) = (from.u64_le().ok()?, from.u32_le().ok()?, Stamp(from.u32_le().ok()?));
-    let mut echoes = Echoes::default();
-    for echo in echoes.iter_mut().take(from.u8().ok()?.into()) {
-        *echo = Some((from.u64_le().ok()?, Stamp(from.u32_le().ok()?)));
+fn encode_mark(out: &mut Writer<'_>, mark: Mark<Duration>) {
+    let (kind, age_field) = match mark {
+        Mark::Held(age) => (KIND_HELD, (age.0 / 1_000).try_into().unwrap_or(u32::MAX)),
+        Mark::Wanted => (KIND_WANTED, 0),
+        Mark::Asked => (KIND_ASKED, 0),
+        Mark::Standby => (KIND_STANDBY, STANDBY_LAST_RESORT),
+        Mark::Ready => (KIND_STANDBY, STANDBY_READY),
+        Mark::Outweighed => (KIND_STANDBY, STANDBY_OUTWEIGHED),
+        Mark::Impaired => (KIND_IMPAIRED, 0),
+    };
+    out.u8(kind);
+    out.u32_le(age_field);
+}
+
+fn encode_trailer(out: &mut Writer<'_>, header: &Header<'_>) {
+    out.u64_le(header.sender.daemon);
+    out.u32_le(header.sender.pair);
+    out.u32_le(header.sent.0);
+
+    out.u8(header.echoes.iter().flatten().count() as u8);
+    for echo in header.echoes.iter().flatten() {
+        out.u64_le(echo.daemon);
+        out.u32_le(echo.stamp.0);
     }
-    Some((daemon, pair, sent, echoes))
+}
+
+/// Decodes a frame, or returns `None` if it is not a beacon.
+///
+/// Unknown flags, unknown marks and trailing bytes are ignored, so that later releases can add them.
+pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
+    let bytes = &bytes[..bytes.len().min(BEACON_BYTES_MAX)];
+    let mut reader = Reader::new(bytes.strip_prefix(&BEACON_MAGIC)?);
+
+    let flags = Flags::from_bits_truncate(reader.u8().ok()?);
+    let section_count = reader.u8().ok()?;
+    let address = Ipv6Addr::from(*reader.array::<16>().ok()?).to_canonical();
+    let grant = Duration(reader.u32_le().ok()?.into());
+    let list_name = reader.u64_le().ok()?;
+    let founded = reader.u64_le().ok()?;
+    let term = reader.u64_le().ok()?;
+    let number_in_term = reader.u32_le().ok()?;
+
+    let sections = decode_sections(&mut reader, section_count)?;
+
+    // Release 0.4.0 sends no trailer. Such a sender may serve its addresses, so its marks count all the same.
+    let trailer = decode_trailer(&mut reader).unwrap_or_default();
+    let gateways = reader.u8().and_then(|length| reader.bytes(length.into())).unwrap_or_default();
+
+    let sender = Sender {
+        address,
+        list_name,
+        founded,
+        version: (term, number_in_term),
+        is_paired: flags.contains(Flags::PAIRED),
+        needs_majority: flags.contains(Flags::MAJORITY),
+        has_partner: flags.contains(Flags::HAS_PARTNER),
+        daemon: trailer.daemon,
+        pair: trailer.pair,
+    };
+    let header = Header {
+        sender,
+        grant,
+        flags: flags - SENDER_FLAGS,
+        sent: trailer.sent,
+        echoes: trailer.echoes,
+        gateways,
+    };
+    Some((header, sections))
+}
+
+/// Returns `None` if a section is damaged, or if there are more than [`ADDRESSES_MAX`] addresses.
+fn decode_sections(reader: &mut Reader<'_>, count: u8) -> Option<Sections<Duration>> {
+    let mut sections = Vec::new();
+    let mut addresses_left = ADDRESSES_MAX;
+
+    for _ in 0..count {
+        let kind = reader.u8().ok()?;
+        let age_field = reader.u32_le().ok()?;
+        let addresses = take_addresses(reader).ok()?;
+
+        // A section with an unknown mark has caused work too, so it counts towards the limit.
+        addresses_left = addresses_left.checked_sub(addresses.len())?;
+        if let Some(mark) = decode_mark(kind, age_field) {
+            sections.push((mark, addresses));
+        }
+    }
+    Some(sections)
+}
+
+/// Returns `None` for a mark that this release does not know.
+fn decode_mark(kind: u8, age_field: u32) -> Option<Mark<Duration>> {
+    match kind {
+        KIND_HELD => Some(Mark::Held(Duration::from_millis(age_field.into()))),
+        KIND_WANTED => Some(Mark::Wanted),
+        KIND_ASKED => Some(Mark::Asked),
+        KIND_STANDBY => match age_field {
+            STANDBY_LAST_RESORT => Some(Mark::Standby),
+            STANDBY_OUTWEIGHED => Some(Mark::Outweighed),
+            _ => Some(Mark::Ready),
+        },
+        KIND_IMPAIRED => Some(Mark::Impaired),
+        _ => None,
+    }
+}
+
+/// Returns `None` if the frame ends early.
+fn decode_trailer(reader: &mut Reader<'_>) -> Option<Trailer> {
+    let daemon = reader.u64_le().ok()?;
+    let pair = reader.u32_le().ok()?;
+    let sent = Stamp(reader.u32_le().ok()?);
+    let echo_count = reader.u8().ok()?;
+
+    let mut echoes = Echoes::default();
+    for slot in echoes.iter_mut().take(echo_count.into()) {
+        let daemon = reader.u64_le().ok()?;
+        let stamp = Stamp(reader.u32_le().ok()?);
+        *slot = Some(Echo { daemon, stamp });
+    }
+    Some(Trailer { daemon, pair, sent, echoes })
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeSet;
     use core::net::Ipv4Addr;
 
     use proptest::collection::vec;
@@ -342,7 +495,7 @@ mod tests {
     const NOW: Instant = Instant(9_000_000);
     const HEADER: Header<'_> = Header {
         sender: Sender {
-            address: four(0x0a00_0001),
+            address: ipv4(0x0a00_0001),
             list_name: 0x11,
             founded: 0x22,
             version: (3, 4),
@@ -355,67 +508,110 @@ mod tests {
         grant: Duration(0x0006_9b68),
         flags: Flags::PING,
         sent: Stamp(0x55),
-        echoes: [Some((0x66, Stamp(0x77))), None, None],
+        echoes: [Some(Echo { daemon: 0x66, stamp: Stamp(0x77) }), None, None],
         gateways: &[],
     };
+    /// The encoded trailer of [`HEADER`].
     const TRAILER: &[u8] = b"\x33\0\0\0\0\0\0\0\x44\0\0\0\x55\0\0\0\x01\x66\0\0\0\0\0\0\0\x77\0\0\0";
+    /// A frame without its trailer: [`HEADER`], 192.0.2.10 held for one second, and `fd00::7` wanted.
     const FROZEN: &[u8] = b"SBCN\x01\x02\0\0\0\0\0\0\0\0\0\0\xff\xff\x0a\0\0\x01\x68\x9b\x06\0\
         \x11\0\0\0\0\0\0\0\x22\0\0\0\0\0\0\0\x03\0\0\0\0\0\0\0\x04\0\0\0\
         \x01\xe8\x03\0\0\x01\0\0\0\x04\xc0\0\x02\0\x0a\
         \x02\0\0\0\0\x01\0\0\0\x06\xfd\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x07";
 
-    const fn four(bits: u32) -> IpAddr {
+    const fn ipv4(bits: u32) -> IpAddr {
         IpAddr::V4(Ipv4Addr::from_bits(bits))
     }
 
-    fn six(low: u32) -> IpAddr {
-        Ipv6Addr::from_bits(0xfd << 120 | u128::from(low)).into()
+    fn ipv6(low: u32) -> IpAddr {
+        Ipv6Addr::from_bits((0xfd << 120) | u128::from(low)).into()
     }
 
     #[test]
     fn the_format_is_frozen() {
         let frames =
-            pack([(Mark::Wanted, six(7)), (Mark::Held(Instant(8_000_000)), four(0xc000_020a))].into());
+            pack([(Mark::Wanted, ipv6(7)), (Mark::Held(Instant(8_000_000)), ipv4(0xc000_020a))].into());
         assert_eq!(encode(NOW, &HEADER, &frames[0]), [FROZEN, TRAILER].concat());
+    }
+
+    #[test]
+    fn the_size_constants_match_the_encoding() {
         assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES + ECHO_BYTES);
-        assert!((0..FROZEN.len()).all(|length| decode(&FROZEN[..length]).is_none()));
+    }
+
+    #[test]
+    fn a_frame_that_ends_before_its_last_section_is_refused() {
+        for length in 0..FROZEN.len() {
+            assert_eq!(decode(&FROZEN[..length]), None, "{length} bytes");
+        }
+    }
+
+    #[test]
+    fn an_incomplete_trailer_is_ignored() {
         assert_eq!(decode(&[FROZEN, &[0; 9]].concat()).unwrap(), decode(FROZEN).unwrap());
     }
 
     #[test]
     fn captured_frames_of_0_4_0_are_decoded() {
-        decode_capture(include_bytes!("../../../../tests/frozen/files/55affbe2/pair/beacons.pcap"), false);
+        let capture = include_bytes!("../../../../tests/frozen/files/55affbe2/pair/beacons.pcap");
+
+        // This release sends no trailer.
+        for sender in decode_capture(capture) {
+            assert_eq!(sender.daemon, 0);
+            assert_eq!(sender.pair, 0);
+        }
     }
 
     #[test]
     fn captured_frames_of_0_5_0_are_decoded() {
-        decode_capture(include_bytes!("../../../../tests/frozen/files/6d48baaa/pair/beacons.pcap"), true);
+        let capture = include_bytes!("../../../../tests/frozen/files/6d48baaa/pair/beacons.pcap");
+
+        for sender in decode_capture(capture) {
+            assert_ne!(sender.daemon, 0);
+            assert_ne!(sender.pair, 0);
+        }
     }
 
-    fn decode_capture(capture: &[u8], has_trailer: bool) {
-        let starts = (0..capture.len()).filter(|at| capture[*at..].starts_with(b"SBCN"));
-        let mut held = alloc::collections::BTreeSet::new();
+    /// Checks that a pcap file shows a pair in which 10.89.0.1 holds 10.89.1.10. Returns the sender of each frame.
+    fn decode_capture(capture: &[u8]) -> Vec<Sender> {
+        const ETHERNET_HEADER_BYTES: usize = 14;
+
+        let mut senders = Vec::new();
+        let mut held = BTreeSet::new();
+        let starts = (0..capture.len()).filter(|offset| capture[*offset..].starts_with(b"SBCN"));
         for start in starts {
-            // The record's header ends with the length, and the Ethernet header has 14 bytes.
-            let length = usize::from(capture[start - 18]) - 14;
+            // The frame's length is in the four bytes before the Ethernet header. These frames need only the first.
+            let length = usize::from(capture[start - ETHERNET_HEADER_BYTES - 4]) - ETHERNET_HEADER_BYTES;
             let (header, sections) = decode(&capture[start..][..length]).unwrap();
             assert!(header.sender.is_paired);
-            assert_eq!([header.sender.daemon != 0, header.sender.pair != 0], [has_trailer; 2]);
-            for (_, addresses) in sections.into_iter().filter(|(mark, _)| matches!(mark, Mark::Held(_))) {
-                held.extend(addresses.into_iter().map(|address| (header.sender.address, address)));
+
+            senders.push(header.sender);
+            for (mark, addresses) in sections {
+                if matches!(mark, Mark::Held(_)) {
+                    held.extend(addresses.into_iter().map(|address| (header.sender.address, address)));
+                }
             }
         }
-        assert_eq!(held, [(four(0x0a59_0001), four(0x0a59_010a))].into());
+
+        assert_eq!(held, [(ipv4(0x0a59_0001), ipv4(0x0a59_010a))].into());
+        senders
+    }
+
+    /// The number of frames for 5,000 held addresses that are `step` apart.
+    fn frame_count(step: u32, distinct_ages: u32) -> usize {
+        let marked = (0..5_000).map(|index| {
+            let since = Instant((index % distinct_ages).into());
+            (Mark::Held(since), ipv4(index * step))
+        });
+        pack(marked.collect()).len()
     }
 
     /// The manual states these numbers.
     #[test]
     fn five_thousand_addresses_take_few_frames() {
-        let frames = |step: u32, ages: u32| {
-            pack((0..5_000).map(|at| (Mark::Held(Instant((at % ages).into())), four(at * step))).collect())
-                .len()
-        };
-        assert_eq!([frames(1, 1), frames(256, 1), frames(256, 5_000)], [5, 30, 74]);
+        assert_eq!(frame_count(1, 1), 5, "adjacent addresses");
+        assert_eq!(frame_count(256, 1), 30, "each in another /24");
+        assert_eq!(frame_count(256, 5_000), 74, "each in another /24, and of another age");
     }
 
     proptest! {
@@ -425,24 +621,29 @@ mod tests {
 
         #[test]
         fn every_address_arrives_with_its_mark(
-            drawn in vec((0_usize..5, any::<bool>(), any::<u32>()), 0..2_500), range in 8_u32..24,
+            drawn in vec((0_usize..5, any::<bool>(), any::<u32>()), 0..2_500), shift in 8_u32..24,
         ) {
+            // The greater the shift, the closer together the addresses lie.
             let marks = [Mark::Held(Instant::START), Mark::Wanted, Mark::Asked, Mark::Standby, Mark::Ready];
-            let full = Header { gateways: &[7; gateway_reports::BYTES_MAX], ..HEADER };
-            let one = |(mark, is_six, bits): (usize, bool, u32)| {
-                (marks[mark], if is_six { six(bits >> range) } else { four(bits >> range) })
-            };
-            let sent: alloc::collections::BTreeSet<_> = drawn.into_iter().map(one).collect();
+            let mut sent = BTreeSet::new();
+            for (mark_index, is_ipv6, bits) in drawn {
+                let address = if is_ipv6 { ipv6(bits >> shift) } else { ipv4(bits >> shift) };
+                sent.insert((marks[mark_index], address));
+            }
+
+            let sent_header = Header { gateways: &[7; gateway_reports::BYTES_MAX], ..HEADER };
             let mut received = Vec::new();
             for frame in pack(sent.iter().copied().collect()) {
-                let bytes = encode(NOW, &full, &frame);
+                let bytes = encode(NOW, &sent_header, &frame);
                 let (header, sections) = decode(&bytes).unwrap();
-                prop_assert_eq!(header, full);
+                prop_assert_eq!(header, sent_header);
                 for (mark, addresses) in sections {
                     received.extend(addresses.into_iter().map(|address| (mark, address)));
                 }
             }
-            prop_assert!(sent.into_iter().map(|(mark, address)| (mark.aged(NOW), address)).eq(received));
+
+            let expected: Vec<_> = sent.into_iter().map(|(mark, address)| (mark.aged(NOW), address)).collect();
+            prop_assert_eq!(received, expected);
         }
 
         #[test]
@@ -450,9 +651,14 @@ mod tests {
             damage in vec((0..FROZEN.len(), any::<u8>()), 1..6), tail in vec(any::<u8>(), 0..2_000),
         ) {
             let mut bytes = [FROZEN, &tail].concat();
-            damage.into_iter().for_each(|(at, byte)| bytes[at] = byte);
-            let sections = decode(&bytes).into_iter().flat_map(|(_, sections)| sections);
-            prop_assert!(sections.map(|(_, addresses)| addresses.len()).sum::<usize>() <= ADDRESSES_MAX);
+            for (offset, byte) in damage {
+                bytes[offset] = byte;
+            }
+
+            if let Some((_, sections)) = decode(&bytes) {
+                let address_count: usize = sections.iter().map(|(_, addresses)| addresses.len()).sum();
+                prop_assert!(address_count <= ADDRESSES_MAX);
+            }
         }
     }
 }
