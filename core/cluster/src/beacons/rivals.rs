@@ -1,7 +1,18 @@
-//! A cluster takes no address that a node of another cluster serves on the same link.
+//! Keeps this node from acquiring an address that another cluster serves on the same link.
 //!
-//! For a majority this concerns only *open* addresses, which have had no holder in this cluster lately, so that a failover never
-//! waits. A [binding](Senders::is_binding) answer opens any address that this node does not serve, or has to yield.
+//! Leases prevent split brain only within one cluster. A *rival* is a sender of beacons that does not vote with this node, so
+//! only its beacons show what it holds. Each configured address is in one of two states:
+//!
+//! - **Open:** it has had no holder in this cluster lately, as after a start. This node's beacons *ask* for it, and a rival
+//!   that holds it *answers* with a beacon of its own.
+//! - **Settled:** a node of this cluster holds it, or has held it lately. Nobody asks for it, so that a failover never waits.
+//!
+//! An open address is *withheld* while this node waits for first answers: the node does not offer to serve it, so no leader
+//! assigns it here. An answer *bars* the address, which withholds it until the rival has been silent for its grant and
+//! [`ANSWER_LASTS`]. By then the rival's lease is over, and a successor in its cluster has had time to answer.
+//!
+//! Beacons can be forged, so a majority usually heeds them only for open addresses. An answer of a greater [`Weight`] also
+//! reopens a settled address. If two hosts already serve an address, [`conflicts`](super::conflicts) decides which one yields.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -18,6 +29,7 @@ use crate::api::config::AddressConfig;
 use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::quorum::Quorum;
+use crate::transport::peers::Peer;
 
 /// How much longer than its sender's grant an answer counts. It must outlast a failover within the other cluster.
 const ANSWER_LASTS: Duration = Duration::from_secs(2);
@@ -25,111 +37,201 @@ const ANSWER_LASTS: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(800);
 /// A node that joins hears the holders before it gets their list, so an answer is logged only once it has lasted.
 const LOG_AFTER: Duration = Duration::from_secs(1);
+/// The shortest interval between two log entries about rivals.
 const LOG_EVERY: Duration = Duration::from_secs(10);
 /// For so long after its last beacon another cluster may be waiting for the addresses.
 const REMEMBERED: Duration = Duration::from_secs(3_600);
+/// If this node notices the end of its wait for answers later than this, it has stalled.
 const STALL: Duration = Duration::from_millis(10);
+/// The interval between questions while this node waits for first answers. That wait lasts for [`NOTICE`].
+const FIRST_QUESTIONS_EVERY: Duration = Duration(NOTICE.0 / 5);
+/// The interval between questions while an answer is about to expire.
+const LATER_QUESTIONS_EVERY: Duration = Duration(NOTICE.0 / 2);
+/// The most rivals that the log and the status name, so that forged beacons cannot flood them.
+const REPORTED_HOLDERS_MAX: usize = 16;
 
+/// A rival's claim to an open address.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Answer {
     holder: Sender,
+    /// When the claim expires, unless another beacon renews it.
     until: Instant,
+    /// When to log the claim; [`Instant::NEVER`] once it has been logged, or its holder has joined.
     log_at: Instant,
+    /// The greatest weight of the beacons that have made or renewed the claim.
     #[cfg_attr(feature = "serde", serde(default))]
     weight: Weight,
+    /// How long the holder's lease may last after a beacon.
     #[cfg_attr(feature = "serde", serde(default))]
     grant: Duration,
+    /// Whether the holder has joined this cluster since, so that the claim only covers its old lease.
     #[cfg_attr(feature = "serde", serde(default))]
     has_joined: bool,
 }
 
-/// What another holder's beacon demands of this node.
+/// What a rival's beacon demands of this node, the weakest demand first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) enum Weight {
-    /// To leave the address alone if it is open.
+    /// This node leaves the address alone if it is open.
     #[default]
     Advisory,
-    /// To acquire nothing of its group.
+    /// This node acquires nothing of the address's group, even if it is settled: see [`Senders::is_binding`].
     Binding,
-    /// To release its group.
+    /// This node has lost a conflict, and releases the address's group.
     Prevailing,
 }
 
 impl Answer {
-    /// Its sender has joined this cluster. The leases wait neither for a lease that it has granted itself, nor, where one node is a
-    /// quorum, for one that other voters have granted it.
-    fn cover_lease(&mut self, now: Instant, own: &Sender) {
+    /// Shortens the claim of a holder that has joined this cluster to what may be left of its old lease.
+    fn holder_joined(&mut self, now: Instant, own: &Sender) {
+        // The leases cover a member from now on, with two exceptions. They do not wait for a lease that the holder has
+        // granted itself. And if this node is a quorum alone, they do not wait for one that other voters have granted.
         let may_have_lease = self.holder.is_quorum_alone() || own.is_quorum_alone();
-        self.until = self.until.min(if may_have_lease { now + self.grant } else { now });
-        (self.has_joined, self.log_at) = (true, Instant::NEVER);
+        let lease_end = if may_have_lease { now + self.grant } else { now };
+
+        self.until = self.until.min(lease_end);
+        self.has_joined = true;
+        self.log_at = Instant::NEVER;
+    }
+
+    /// Whether the address only waits for the old lease of a node that is now a member.
+    fn only_covers_old_lease(&self) -> bool {
+        self.has_joined && self.weight > Weight::Advisory
     }
 }
 
+/// When the first and the last of a run of rivals' beacons arrived. A silence of [`REMEMBERED`] ends a run.
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+struct BeaconRun {
+    first: Instant,
+    last: Instant,
+}
+
+/// Which addresses this node's own cluster holds, by its leases and its peers' heartbeats.
+struct OwnCluster<'a> {
+    leases: &'a Leases,
+    senders: &'a Senders<'a>,
+    has_lease: bool,
+}
+
+impl OwnCluster<'_> {
+    /// Whether a node of this cluster holds the address, even if it has not added it to an interface yet.
+    fn holds(&self, address: IpAddr) -> bool {
+        self.leases.serves(address) || self.any_member(|peer| peer.lists.holds.contains(&address))
+    }
+
+    /// Whether this node serves the address, or a member has added it to an interface.
+    fn serves(&self, address: IpAddr) -> bool {
+        self.leases.serves(address) || self.any_member(|peer| peer.serves(address))
+    }
+
+    fn any_member(&self, matches: impl Fn(&Peer) -> bool) -> bool {
+        // This node trusts its peers' lists only while it has a lease. A former partner may still serve on its own.
+        self.has_lease
+            && self
+                .senders
+                .peers
+                .iter()
+                .any(|(node, peer)| !self.senders.former.contains(node) && matches(peer))
+    }
+}
+
+/// What this node knows of other clusters' claims to its addresses.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Rivals {
+    /// The open addresses, each with a rival's claim if there is one.
     open: BTreeMap<IpAddr, Option<Answer>>,
+    /// All other configured addresses.
     settled: BTreeSet<IpAddr>,
-    /// The settled addresses that had no holder at the last sweep, and when the next is due.
+    /// The settled addresses that had no holder at the last [sweep](Self::sweep).
     vacant: BTreeSet<IpAddr>,
+    /// When the next sweep is due.
     sweep_at: Instant,
     /// Until when open addresses wait for first answers.
     asks_until: Instant,
-    /// That wait is repeated once if this node stalls at its end, since answers may be unread.
+    /// Whether that wait may still be [repeated after a stall](Self::repeat_wait_after_stall).
     may_repeat: bool,
-    /// When a run of another cluster's beacons began, and when the last arrived.
-    heard: Option<(Instant, Instant)>,
+    heard: Option<BeaconRun>,
+    /// The earliest time for the next log entry.
     log_at: Instant,
+    /// The addresses that this node does not offer to serve.
     withheld: Addresses,
-    /// Those among them that an answer is the reason for.
+    /// The addresses that are withheld because of an answer.
     #[cfg_attr(feature = "serde", serde(default))]
     barred: Addresses,
+    /// The members of each configured group. A group is served by one node.
     #[cfg_attr(feature = "serde", serde(default))]
     groups: Vec<Vec<IpAddr>>,
     /// When an answer next expires.
     expiry: Option<Instant>,
+    /// When [`Self::poll`] has to run next.
     due: Instant,
 }
 
 impl Rivals {
-    pub(super) fn configure(&mut self, now: Instant, all: &[&AddressConfig]) {
-        // A group would leave a holder that withholds its new member.
-        let grouped = || all.iter().filter_map(|one| Some((one.group.as_ref()?, one.address)));
+    /// Follows a new configuration. New addresses are open, unless they join a settled group.
+    pub(super) fn configure(&mut self, now: Instant, configured: &[&AddressConfig]) {
         let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
-        grouped().for_each(|(group, address)| groups.entry(group).or_default().push(address));
+        let mut settled_groups = BTreeSet::new();
+        for config in configured {
+            let Some(name) = &config.group else { continue };
+            groups.entry(name).or_default().push(config.address);
+            if self.settled.contains(&config.address) {
+                settled_groups.insert(name);
+            }
+        }
+
+        // A group would leave a holder that withholds its new member, so that member is settled at once.
+        for name in settled_groups {
+            self.settled.extend(groups[name].iter().filter(|address| !self.open.contains_key(address)));
+        }
         self.groups = groups.into_values().collect();
-        let served: BTreeSet<_> =
-            grouped().filter(|(_, address)| self.settled.contains(address)).map(|(group, _)| group).collect();
-        let joining =
-            grouped().filter(|(group, address)| served.contains(group) && !self.open.contains_key(address));
-        self.settled.extend(joining.map(|(_, address)| address));
-        let addresses: BTreeSet<IpAddr> = all.iter().map(|one| one.address).collect();
+
+        let addresses: BTreeSet<IpAddr> = configured.iter().map(|config| config.address).collect();
         self.settled.retain(|address| addresses.contains(address));
         self.open.retain(|address, _| addresses.contains(address));
-        addresses.difference(&self.settled).for_each(|address| _ = self.open.entry(*address).or_default());
+        for address in addresses.difference(&self.settled) {
+            self.open.entry(*address).or_default();
+        }
+
         self.ask(now);
     }
 
-    /// Open addresses wait for answers, since this node may have missed some.
+    /// Makes the open addresses wait for answers, since this node may have missed some.
     pub(super) fn ask(&mut self, now: Instant) {
-        (self.asks_until, self.may_repeat, self.due) = (self.asks_until.max(now + NOTICE), true, now);
+        self.asks_until = self.asks_until.max(now + NOTICE);
+        self.may_repeat = true;
+        self.due = now;
     }
 
-    /// This node is in another cluster now, or its quorum was forced.
+    /// Forgets all answers and opens all addresses, because this node is in another cluster now, or its quorum was forced.
     pub(super) fn start_over(&mut self, now: Instant) {
-        self.open.values_mut().for_each(|answer| *answer = None);
+        for answer in self.open.values_mut() {
+            *answer = None;
+        }
         self.reopen(now);
     }
 
-    /// A single voter always asks again: its next lease begins at once, and it does not listen first as a pair does.
+    /// Asks again after this node's lease has ended.
     pub(super) fn lease_ended(&mut self, now: Instant, mode: Mode) {
-        if mode == Mode::Single || self.has_heard(now) { self.reopen(now) } else { self.ask(now) }
+        // A known rival may have taken the settled addresses meanwhile. A single voter always asks for them: its next lease
+        // begins at once, and it does not listen first as a pair does.
+        if mode == Mode::Single || self.knows_rival(now) {
+            self.reopen(now);
+        } else {
+            self.ask(now);
+        }
     }
 
+    /// Opens all addresses, and waits for answers.
     pub(super) fn reopen(&mut self, now: Instant) {
-        self.open.extend(core::mem::take(&mut self.settled).into_iter().map(|address| (address, None)));
+        for address in core::mem::take(&mut self.settled) {
+            self.open.insert(address, None);
+        }
         self.ask(now);
     }
 
@@ -139,12 +241,12 @@ impl Rivals {
         self.reopen(now);
     }
 
-    /// The holders in this cluster, or its list, may have changed.
+    /// Makes a poll due, because the holders in this cluster, or its node list, may have changed.
     pub(super) const fn invalidate(&mut self) {
         self.due = Instant::START;
     }
 
-    /// A node that does not vote with this one serves one of its addresses.
+    /// Records a beacon in which a rival claims one of this node's addresses.
     pub(super) fn hear(
         &mut self,
         now: Instant,
@@ -153,28 +255,41 @@ impl Rivals {
         grant: Duration,
         weight: Weight,
     ) {
-        let run = self.heard.filter(|(_, last)| now.since(*last) < REMEMBERED);
-        self.heard = Some((run.map_or(now, |(first, _)| first), now));
+        let first = match self.heard {
+            Some(run) if now.since(run.last) < REMEMBERED => run.first,
+            _ => now,
+        };
+        self.heard = Some(BeaconRun { first, last: now });
+
+        // An advisory claim to a settled address has no effect, so a forged beacon delays no failover of a majority.
         if weight > Weight::Advisory && self.settled.remove(&address) {
             self.open.insert(address, None);
         }
-        let Some(known) = self.open.get_mut(&address) else { return };
-        let before = known.map_or(Weight::Advisory, |known| known.weight);
-        if weight > before {
+        let Some(answer) = self.open.get_mut(&address) else { return };
+        let previous = *answer;
+
+        let previous_weight = previous.map_or(Weight::Advisory, |previous| previous.weight);
+        if weight > previous_weight {
             self.due = now;
-        } else if known.is_none() {
-            self.due = self.due.min(if now < self.asks_until { self.asks_until } else { now });
+        } else if previous.is_none() {
+            // Until the wait for first answers ends, the address is withheld anyway.
+            self.due = self.due.min(self.asks_until.max(now));
         }
-        let log_at = known.filter(|it| !it.has_joined).map_or(now + LOG_AFTER, |known| known.log_at);
+
+        let log_at = match previous {
+            Some(previous) if !previous.has_joined => previous.log_at,
+            _ => now + LOG_AFTER,
+        };
         // A holder that has shortened its timing may still have its longer lease.
-        let until = known.map_or(now, |known| known.until).max(now + grant + ANSWER_LASTS);
-        *known = Some(Answer { holder, until, log_at, weight: weight.max(before), grant, has_joined: false });
+        let until = previous.map_or(now, |previous| previous.until).max(now + grant + ANSWER_LASTS);
+        let weight = weight.max(previous_weight);
+        *answer = Some(Answer { holder, until, log_at, weight, grant, has_joined: false });
     }
 
-    /// The node of a pair that has held an address lists it as wanted, as it does while it releases it.
-    pub(super) fn hear_wanted(&mut self, now: Instant, address: IpAddr, from: &Sender, grant: Duration) {
+    /// Renews a claim whose holder now marks the address as wanted, as a node of a pair does while it releases an address.
+    pub(super) fn hear_wanted(&mut self, now: Instant, address: IpAddr, sender: &Sender, grant: Duration) {
         if let Some(Some(answer)) = self.open.get_mut(&address)
-            && (answer.holder.address, answer.holder.daemon) == (from.address, from.daemon)
+            && answer.holder.is_same_daemon(sender)
         {
             answer.until = answer.until.max(now + grant + ANSWER_LASTS);
         }
@@ -182,7 +297,6 @@ impl Rivals {
 
     /// Leaves an address to the other node of a pair that has just ended, for as long as its last beacon counts.
     pub(super) fn wait_for(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
-        self.settled.remove(&address);
         let answer = Answer {
             holder,
             until,
@@ -191,15 +305,25 @@ impl Rivals {
             grant: until.since(now),
             has_joined: false,
         };
+
+        self.settled.remove(&address);
         self.open.entry(address).or_default().get_or_insert(answer);
         self.due = now;
     }
 
+    /// Whether [`Self::poll`] has to run.
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        now >= self.due || self.has_heard(now) && now >= self.sweep_at
+        now >= self.due || self.is_sweep_due(now)
     }
 
-    /// To be called when [due](Self::is_due). Returns whether the asked or the withheld addresses have changed.
+    fn is_sweep_due(&self, now: Instant) -> bool {
+        self.knows_rival(now) && now >= self.sweep_at
+    }
+
+    /// Decides which addresses are open, barred and withheld. To be called when [due](Self::is_due).
+    ///
+    /// Unless the caller `can_ask` by beacons, no address waits for first answers. Returns whether the asked or the withheld
+    /// addresses have changed, or a rival was logged.
     #[inline(never)]
     pub(super) fn poll(
         &mut self,
@@ -208,144 +332,212 @@ impl Rivals {
         can_ask: bool,
         quorum: &Quorum,
     ) -> bool {
-        let (now, leases, count) = (cx.now, quorum.leases(), self.asked().count());
-        let sweeps = self.has_heard(now) && now >= self.sweep_at;
+        let now = cx.now;
+        let leases = quorum.leases();
+        let cluster = OwnCluster { leases, senders, has_lease: leases.lease_end().is_some() };
+        let asked_before = self.asked().count();
 
-        let has_lease = leases.lease_end().is_some();
-        let is_rival = |sender: &Sender| senders.relation(sender) == Relation::Rival;
-        for known in self.open.values_mut() {
-            known
-                .iter_mut()
-                .filter(|it| !is_rival(&it.holder))
-                .for_each(|it| it.cover_lease(now, senders.own));
-            known.take_if(|answer| now >= answer.until);
+        self.expire_answers(now, senders);
+        self.settle(now, &cluster);
+        if self.is_sweep_due(now) {
+            self.sweep(now, &cluster);
         }
-        let members = || senders.peers.iter().filter(|(at, _)| has_lease && !senders.former.contains(*at));
-        let has_holder = |address: &IpAddr| {
-            leases.serves(*address) || members().any(|(_, peer)| peer.lists.holds.contains(address))
-        };
-        // An assignment may be withdrawn before its node has added the address, so it does not cut the asking short.
-        let is_served =
-            |address: &IpAddr| leases.serves(*address) || members().any(|(_, peer)| peer.serves(*address));
-        let is_settled = |address: &IpAddr, answer: &mut Option<Answer>| match answer.map(|it| it.weight) {
-            None | Some(Weight::Advisory) if now < self.asks_until => is_served(address),
-            None | Some(Weight::Advisory) => has_holder(address),
-            Some(Weight::Binding) => leases.serves(*address),
-            Some(Weight::Prevailing) => false,
-        };
-        self.settled.extend(self.open.extract_if(.., is_settled).map(|(address, _)| address));
-        if sweeps {
-            // An address that this cluster has given up, as in a migration, may be the other's by now.
-            let given_up =
-                self.settled.extract_if(.., |address| self.vacant.contains(address) && !has_holder(address));
-            self.open.extend(given_up.map(|address| (address, None)));
-            self.vacant = self.settled.iter().copied().filter(|address| !has_holder(address)).collect();
-            self.sweep_at = now + ANSWER_LASTS + leases.longest_grant().times(2);
-        }
-        let mut is_news = false;
-        for known in self.open.values_mut() {
-            if let Some(answer) =
-                known.as_mut().filter(|answer| has_lease && now >= answer.log_at.max(self.log_at))
-            {
-                (answer.log_at, is_news) = (Instant::NEVER, true);
-            }
-        }
-        if is_news {
-            self.log_at = now + LOG_EVERY;
-            self.served()
-                .into_iter()
-                .for_each(|(at, addresses)| cx.notice(Notice::OtherCluster { addresses, at }));
-        }
-        if now >= self.asks_until
-            && core::mem::take(&mut self.may_repeat)
-            && !self.withheld.is_empty()
-            && now.since(self.asks_until) > STALL
-        {
-            self.asks_until = now + NOTICE;
-        }
-        let asks = can_ask && self.is_asking(now);
-        self.expiry = self.open.values().flatten().map(|answer| answer.until).min();
-        self.due = if asks {
-            self.asks_until
-        } else {
-            self.expiry.map_or(Instant::NEVER, |at| at.min(now + NOTICE))
-        };
-        self.barred = self.barred_now(leases);
-        let mut withheld: Addresses = self.open().filter(|address| asks && !leases.keeps(*address)).collect();
-        withheld.merge(&self.barred);
-        core::mem::replace(&mut self.withheld, withheld) != self.withheld
-            || count != self.asked().count()
-            || is_news
+
+        let has_logged = cluster.has_lease && self.log_new_answers(cx);
+
+        self.repeat_wait_after_stall(now);
+        let is_waiting = can_ask && self.is_asking(now);
+        self.schedule_poll(now, is_waiting);
+
+        self.barred = self.compute_barred(leases);
+        let withheld = self.compute_withheld(leases, is_waiting);
+        let has_withheld_changed = withheld != self.withheld;
+        self.withheld = withheld;
+
+        has_withheld_changed || self.asked().count() != asked_before || has_logged
     }
 
-    fn barred_now(&self, leases: &Leases) -> Addresses {
+    /// Drops the answers that have expired, after shortening those whose holders are no longer rivals.
+    fn expire_answers(&mut self, now: Instant, senders: &Senders<'_>) {
+        for slot in self.open.values_mut() {
+            let Some(answer) = slot else { continue };
+            if senders.relation(&answer.holder) != Relation::Rival {
+                answer.holder_joined(now, senders.own);
+            }
+            if now >= answer.until {
+                *slot = None;
+            }
+        }
+    }
+
+    /// Settles the open addresses that have found a holder in this cluster.
+    fn settle(&mut self, now: Instant, cluster: &OwnCluster<'_>) {
+        let newly_settled = self.open.extract_if(.., |&address, answer| {
+            match answer.map_or(Weight::Advisory, |answer| answer.weight) {
+                // A leader may withdraw an assignment before its node has added the address, so a mere assignment does not
+                // cut the wait for answers short.
+                Weight::Advisory if now < self.asks_until => cluster.serves(address),
+                Weight::Advisory => cluster.holds(address),
+                // The claim must keep this node from taking over, even while a member serves the address.
+                Weight::Binding => cluster.leases.serves(address),
+                Weight::Prevailing => false,
+            }
+        });
+        self.settled.extend(newly_settled.map(|(address, _)| address));
+    }
+
+    /// Reopens the settled addresses that have had no holder at two sweeps in a row.
+    ///
+    /// This cluster has given them up, as in a migration, so a rival may serve them by now. Sweeps are further apart than a
+    /// failover takes.
+    fn sweep(&mut self, now: Instant, cluster: &OwnCluster<'_>) {
+        let given_up =
+            self.settled.extract_if(.., |address| self.vacant.contains(address) && !cluster.holds(*address));
+        self.open.extend(given_up.map(|address| (address, None)));
+
+        self.vacant = self.settled.iter().copied().filter(|address| !cluster.holds(*address)).collect();
+        self.sweep_at = now + ANSWER_LASTS + cluster.leases.longest_grant().times(2);
+    }
+
+    /// Logs the rivals if some answer has lasted long enough and has not been logged yet. Returns whether it has done so.
+    fn log_new_answers(&mut self, cx: &mut Context<'_>) -> bool {
+        let mut has_new_answer = false;
+        for answer in self.open.values_mut().flatten() {
+            if cx.now >= answer.log_at.max(self.log_at) {
+                answer.log_at = Instant::NEVER;
+                has_new_answer = true;
+            }
+        }
+
+        if has_new_answer {
+            self.log_at = cx.now + LOG_EVERY;
+            for (holder, addresses) in self.served() {
+                cx.notice(Notice::OtherCluster { addresses, at: holder });
+            }
+        }
+        has_new_answer
+    }
+
+    /// Waits for first answers again if this node has stalled at the end of that wait, since answers may be unread.
+    fn repeat_wait_after_stall(&mut self, now: Instant) {
+        if now < self.asks_until {
+            return;
+        }
+
+        let has_stalled = now.since(self.asks_until) > STALL;
+        if self.may_repeat && has_stalled && !self.withheld.is_empty() {
+            self.asks_until = now + NOTICE;
+        }
+        // An overloaded node would never acquire anything if it repeated the wait more than once.
+        self.may_repeat = false;
+    }
+
+    fn schedule_poll(&mut self, now: Instant, is_waiting: bool) {
+        self.expiry = self.open.values().flatten().map(|answer| answer.until).min();
+        self.due = if is_waiting {
+            self.asks_until
+        } else if let Some(expiry) = self.expiry {
+            // Before it expires, an answer may have to be logged or asked for again.
+            expiry.min(now + NOTICE)
+        } else {
+            Instant::NEVER
+        };
+    }
+
+    /// The addresses that have an answer, and the members of their groups as far as its [`Weight`] demands.
+    fn compute_barred(&self, leases: &Leases) -> Addresses {
         let mut barred: Vec<IpAddr> =
-            self.open.iter().filter_map(|(address, answer)| answer.and(Some(*address))).collect();
-        let groups = if barred.is_empty() { &[][..] } else { &self.groups };
-        for group in groups {
-            match group.iter().filter_map(|one| Some(self.open.get(one)?.as_ref()?.weight)).max() {
-                None | Some(Weight::Advisory) => {}
-                Some(Weight::Binding) => barred.extend(group.iter().filter(|one| !leases.serves(**one))),
-                Some(Weight::Prevailing) => barred.extend(group),
+            self.open.iter().filter(|(_, answer)| answer.is_some()).map(|(address, _)| *address).collect();
+
+        if !barred.is_empty() {
+            for group in &self.groups {
+                let answers = group.iter().filter_map(|address| self.answer(*address));
+                match answers.map(|answer| answer.weight).max() {
+                    None | Some(Weight::Advisory) => {}
+                    Some(Weight::Binding) => {
+                        barred.extend(group.iter().filter(|address| !leases.serves(**address)));
+                    }
+                    Some(Weight::Prevailing) => barred.extend(group),
+                }
             }
         }
         barred.into_iter().collect()
     }
 
-    /// Whether another cluster's beacons keep holding an address.
-    pub(super) fn is_held_elsewhere(&self, now: Instant, address: IpAddr) -> bool {
-        self.open.get(&address).copied().flatten().is_some_and(|answer| now + ASK_AGAIN < answer.until)
+    /// The barred addresses, and the open ones while this node `is_waiting` for first answers.
+    fn compute_withheld(&self, leases: &Leases, is_waiting: bool) -> Addresses {
+        // An address that has stayed on this host, fenced, after its lease expired does not wait.
+        let mut withheld: Addresses =
+            self.open.keys().copied().filter(|address| is_waiting && !leases.keeps(*address)).collect();
+        withheld.merge(&self.barred);
+        withheld
     }
 
+    fn answer(&self, address: IpAddr) -> Option<&Answer> {
+        self.open.get(&address)?.as_ref()
+    }
+
+    /// Whether a rival holds an address, and its next beacon is not overdue.
+    pub(super) fn is_held_elsewhere(&self, now: Instant, address: IpAddr) -> bool {
+        self.answer(address).is_some_and(|answer| now + ASK_AGAIN < answer.until)
+    }
+
+    /// The members of each configured group.
     pub(super) fn groups(&self) -> &[Vec<IpAddr>] {
         &self.groups
     }
 
+    /// The addresses that this node has to leave to a rival, as of the last poll.
     pub(super) const fn barred(&self) -> &Addresses {
         &self.barred
     }
 
-    fn has_heard(&self, now: Instant) -> bool {
-        self.heard.is_some_and(|(first, last)| last.since(first) >= LOG_AFTER && now.since(last) < REMEMBERED)
+    /// The addresses that this node must not offer to serve, as of the last poll. They include the barred ones.
+    pub(super) const fn withheld(&self) -> &Addresses {
+        &self.withheld
     }
 
+    /// Whether another cluster may be waiting for this one's addresses. A short run of beacons, as during a join, does not count.
+    fn knows_rival(&self, now: Instant) -> bool {
+        self.heard
+            .is_some_and(|run| run.last.since(run.first) >= LOG_AFTER && now.since(run.last) < REMEMBERED)
+    }
+
+    /// Whether some address waits for first answers.
     fn is_asking(&self, now: Instant) -> bool {
         now < self.asks_until && !self.open.is_empty()
     }
 
     /// The interval between questions, if the regular beacons are too few.
     pub(super) fn urgency(&self, now: Instant) -> Option<Duration> {
-        match self.is_asking(now) {
-            true => Some(Duration(NOTICE.0 / 5)),
-            false => self.expiry.filter(|at| now + ASK_AGAIN >= *at).map(|_| Duration(NOTICE.0 / 2)),
+        if self.is_asking(now) {
+            Some(FIRST_QUESTIONS_EVERY)
+        } else if self.expiry.is_some_and(|expiry| now + ASK_AGAIN >= expiry) {
+            Some(LATER_QUESTIONS_EVERY)
+        } else {
+            None
         }
     }
 
-    /// The open addresses, without those that only wait for the old lease of a member.
+    /// The addresses that this node's beacons ask for: the open ones, except those that only wait for a member's old lease.
     pub(super) fn asked(&self) -> impl Iterator<Item = IpAddr> {
-        let only_waits = |it: Answer| it.has_joined && it.weight > Weight::Advisory;
-        self.open.iter().filter(move |(_, it)| !it.is_some_and(only_waits)).map(|(address, _)| *address)
-    }
-
-    fn open(&self) -> impl Iterator<Item = IpAddr> {
-        self.open.keys().copied()
-    }
-
-    pub(super) const fn withheld(&self) -> &Addresses {
-        &self.withheld
-    }
-
-    /// The addresses that this node leaves to other clusters, by their holders. A flood of senders yields few entries.
-    pub(super) fn served(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
-        let mut all: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
-        for (address, answer) in self
-            .open
+        self.open
             .iter()
-            .filter_map(|(address, answer)| Some((*address, answer.filter(|it| !it.has_joined)?)))
-        {
-            all.entry(answer.holder.address).or_default().push(address);
+            .filter(|(_, answer)| !answer.as_ref().is_some_and(Answer::only_covers_old_lease))
+            .map(|(address, _)| *address)
+    }
+
+    /// The node address of each rival, with the addresses that this node leaves to it.
+    pub(super) fn served(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
+        let mut by_holder: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
+        for (address, answer) in &self.open {
+            if let Some(answer) = answer
+                && !answer.has_joined
+            {
+                by_holder.entry(answer.holder.address).or_default().push(*address);
+            }
         }
-        all.into_iter().take(16).collect()
+        by_holder.into_iter().take(REPORTED_HOLDERS_MAX).collect()
     }
 
     pub(super) const fn next_deadline(&self) -> Instant {

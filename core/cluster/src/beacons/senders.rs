@@ -1,36 +1,48 @@
-//! How the sender of a beacon relates to this node, which decides the rule that keeps the two from serving one address.
+//! Classifies the sender of a beacon, to choose the rule that keeps it and this node from serving the same address.
+//!
+//! Every other daemon must fall under one rule: the leases of a shared majority, the pair rule, or the rule for rivals. This
+//! node ignores the addresses of a [`Member`](Relation::Member), so a sender counts as one only if the leases are known to
+//! cover it. In doubt it is a [`Rival`](Relation::Rival).
+//!
+//! - A node is a *quorum alone* if it can serve without any other: a single voter, or a node of a pair (two voters).
+//! - A *clone* is another daemon with the same node address, as on a copied virtual machine.
+//! - A *former partner* was in a pair with this node, and may not know yet that the pair has ended.
 
 use super::former_partners::FormerPartners;
 use super::frame::Sender;
 use super::partner::Partner;
 use crate::transport::peers::Peers;
 
+/// What the sender of a beacon is to this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Relation {
     /// The frame comes from another interface of this host, or from a clone that a majority keeps from serving.
     Itself,
-    /// The [pair rule](super::pair_rule) keeps the two apart.
+    /// The sender is the other node of this pair. The [pair rule](super::pair_rule) prevents split brain.
     Partner,
-    /// The leases keep the two apart, so this node ignores the addresses in the beacon.
+    /// The sender is in this cluster. The leases prevent split brain, so this node ignores the beacon's addresses.
     Member,
-    /// Only beacons keep the two apart: see [`rivals`](super::rivals).
+    /// The sender does not vote with this node. Only beacons prevent split brain: see [`rivals`](super::rivals).
     Rival,
 }
 
 /// What this node knows of the hosts that it may hear.
 pub(super) struct Senders<'a> {
+    /// This node, as its own beacons describe it.
     pub(super) own: &'a Sender,
+    /// The other node, if this one is in a pair.
     pub(super) partner: Option<&'a Partner>,
     pub(super) former: &'a FormerPartners,
     pub(super) peers: &'a Peers,
 }
 
-/// Whether two lists descend from one majority.
-pub(super) const fn is_same_cluster(one: &Sender, other: &Sender) -> bool {
-    one.founded == other.founded && one.generation() == other.generation()
+/// Whether the node lists of two senders descend from one majority. Forcing the quorum breaks that line of descent.
+pub(super) const fn is_same_cluster(first: &Sender, second: &Sender) -> bool {
+    first.founded == second.founded && first.generation() == second.generation()
 }
 
 impl Senders<'_> {
+    /// Classifies the sender of a beacon.
     pub(super) fn relation(&self, sender: &Sender) -> Relation {
         if sender.address == self.own.address {
             let is_harmless = sender.daemon == self.own.daemon || self.is_harmless_clone(sender);
@@ -44,7 +56,9 @@ impl Senders<'_> {
         }
     }
 
-    /// Whether a rival's beacons keep this node even from addresses that its cluster has been serving.
+    /// Whether a rival's beacons keep this node even from addresses that its own cluster has been serving.
+    ///
+    /// Beacons can be forged, and must not delay the failovers of a majority. So only a former partner binds a majority.
     pub(super) fn is_binding(&self, rival: &Sender) -> bool {
         !self.own.needs_majority || self.is_left_behind(rival)
     }
@@ -59,18 +73,24 @@ impl Senders<'_> {
         sender.list_name == self.own.list_name
     }
 
-    /// Whether the sender is a member that is just before or behind this node in a change of the node list. Majorities of
-    /// consecutive lists intersect.
+    /// Whether the sender is a member that is one step ahead of or behind this node in a change of the node list. The leases
+    /// cover such a member, because majorities of consecutive lists intersect.
     ///
     /// Versions alone do not tell: a restored list may have been changed again, and then looks like the later one. So the
     /// sender's heartbeats must arrive too.
     fn uses_adjacent_list(&self, sender: &Sender) -> bool {
-        // A beacon may be from before the first list was committed.
+        // A member may have sent the beacon before the first list was committed.
         let is_founding = !sender.knows_cluster() && sender.needs_majority;
-        let is_ours = is_same_cluster(self.own, sender) || is_founding;
+        let is_in_this_cluster = is_same_cluster(self.own, sender) || is_founding;
+
         // A quorum of one needs no other node, so its majority intersects no other.
-        let one_serves_alone = self.may_be_left_behind_by(sender) || self.is_left_behind(sender);
-        is_ours && !one_serves_alone && self.peers.get(sender.address).is_some_and(|peer| peer.up)
+        let either_serves_alone = self.may_be_left_behind_by(sender) || self.is_left_behind(sender);
+
+        is_in_this_cluster && !either_serves_alone && self.receives_heartbeats_from(sender)
+    }
+
+    fn receives_heartbeats_from(&self, sender: &Sender) -> bool {
+        self.peers.get(sender.address).is_some_and(|peer| peer.up)
     }
 
     /// Whether this node is a quorum alone, and has missed a list that the sender uses.

@@ -1,3 +1,7 @@
+//! Tables of how host 1 classifies the senders of beacons.
+//!
+//! `voter`, `paired` and `sole_voter` build a node. Functions such as `earlier` and `foreign` then change one thing about it.
+
 use standin_base::time::Instant;
 use standin_leases::Plants;
 use standin_leases::membership::nodes_digest;
@@ -12,6 +16,7 @@ use crate::testing::host;
 enum Known {
     /// Its heartbeats arrive.
     Up,
+    /// Its heartbeats do not arrive.
     Silent,
     /// Its heartbeats arrive, but none has shown that it knows of the end of its pair.
     FormerPartner,
@@ -38,59 +43,75 @@ fn paired(number: u8) -> Sender {
     Sender { is_paired: true, needs_majority: false, has_partner: true, pair, ..voter(number) }
 }
 
+/// The only voter of its cluster.
 fn sole_voter(number: u8) -> Sender {
     Sender { needs_majority: false, ..voter(number) }
 }
 
+/// The node with the previous node list.
 fn earlier(sender: Sender) -> Sender {
     Sender { list_name: 40, version: (4, 0), ..sender }
 }
 
+/// The node with the next node list.
 fn later(sender: Sender) -> Sender {
     Sender { list_name: 60, version: (5, 1), ..sender }
 }
 
+/// The node after its quorum was forced.
 fn forced(sender: Sender) -> Sender {
     Sender { list_name: 70, version: (1 << GENERATION_SHIFT, 0), ..sender }
 }
 
+/// The node in a cluster that was founded separately.
 fn foreign(sender: Sender) -> Sender {
     Sender { list_name: 80, founded: 2_000, ..sender }
 }
 
-/// Before it has committed its first list.
+/// The node before it has committed its first list.
 fn blank(sender: Sender) -> Sender {
     Sender { list_name: 10, founded: 0, version: (0, 0), ..sender }
 }
 
+/// Another daemon with the same node address.
 fn cloned(sender: Sender) -> Sender {
     Sender { daemon: 99, ..sender }
 }
 
-/// As it is read from a frame that ends after its sections.
+/// The node as it is decoded from a frame without a trailer, which names no daemon.
 fn unnamed(sender: Sender) -> Sender {
     Sender { needs_majority: false, has_partner: false, daemon: 0, pair: 0, ..sender }
 }
 
-/// The relation of a sender to host 1, and whether its beacons would bind that host if it were a rival.
-fn judge(own: Sender, sender: Sender, known: Known) -> (Relation, bool) {
+/// How host 1 classifies a sender.
+struct Verdict {
+    relation: Relation,
+    /// Whether the sender's beacons would bind host 1 if it were a rival.
+    is_binding: bool,
+}
+
+/// Classifies `sender` on host 1, which `own` describes and whose node list has the hosts 1 to 3.
+fn judge(own: Sender, sender: Sender, known: Known) -> Verdict {
     let mut peers = Peers::default();
     peers.follow(Instant::START, host(1), Some(&NodeList::from_config(&[1, 2, 3].map(host))));
     if let Some(peer) = peers.get_mut(sender.address) {
         peer.up = known != Known::Silent;
     }
+
     let mut former = FormerPartners::default();
     if known == Known::FormerPartner {
         former.add(Instant::START, sender.address);
     }
+
     let partner = own.is_paired.then(|| Partner::new(host(1), host(2), Plants::default()));
     let senders = Senders { own: &own, partner: partner.as_ref(), former: &former, peers: &peers };
-    (senders.relation(&sender), senders.is_binding(&sender))
+    Verdict { relation: senders.relation(&sender), is_binding: senders.is_binding(&sender) }
 }
 
 #[test]
 fn each_sender_gets_the_rule_that_keeps_it_from_this_node() {
     use Known::{FormerPartner, Silent, Up};
+
     for (case, own, sender, known, expected) in [
         ("this host's other interface", paired(1), paired(1), Silent, Itself),
         ("this daemon under an earlier list", paired(1), foreign(paired(1)), Silent, Itself),
@@ -120,11 +141,11 @@ fn each_sender_gets_the_rule_that_keeps_it_from_this_node() {
         ("a former partner that is still a pair's node", voter(1), earlier(paired(2)), FormerPartner, Rival),
         ("a former partner that needs a majority", voter(1), later(voter(2)), FormerPartner, Member),
     ] {
-        assert_eq!(judge(own, sender, known).0, expected, "{case}");
+        assert_eq!(judge(own, sender, known).relation, expected, "{case}");
     }
 }
 
-/// Otherwise forged beacons could delay any failover.
+/// If any rival could bind a majority, forged beacons could delay any failover.
 #[test]
 fn only_a_former_partner_binds_a_majority() {
     for (case, own, sender, known, binds) in [
@@ -136,6 +157,8 @@ fn only_a_former_partner_binds_a_majority() {
         ("any rival of a pair", paired(1), foreign(voter(3)), Known::Silent, true),
         ("any rival of a sole voter", sole_voter(1), foreign(voter(3)), Known::Silent, true),
     ] {
-        assert_eq!(judge(own, sender, known), (Rival, binds), "{case}");
+        let verdict = judge(own, sender, known);
+        assert_eq!(verdict.relation, Rival, "{case}");
+        assert_eq!(verdict.is_binding, binds, "{case}");
     }
 }
