@@ -1,7 +1,13 @@
-//! What beacons add to the status and to the history of moves.
+//! Reports what beacons have shown, for the status and for the history of moves.
+//!
+//! Beacons pass on the clients' link, so they can show a holder whose heartbeats do not arrive. The status uses them to
+//! name such a holder, to warn of split brain, and to say whether a *pair* (two voters, each the other's *partner*) is
+//! *protected*: whether beacons would prevent split brain if its heartbeats failed.
+//!
+//! This file only reads the state of [`Beacons`]. The rules that prevent split brain are in [`pair_rule`](super::pair_rule)
+//! and [`rivals`](super::rivals).
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -11,6 +17,7 @@ use standin_leases::Member;
 use super::Beacons;
 use super::partner::Partner;
 use crate::api::beacon_types::BeaconStatus;
+use crate::api::config::AddressConfig;
 use crate::api::status::{NodeStatus, Status, Warning};
 use crate::settings::Settings;
 use crate::transport::peers::Peers;
@@ -19,39 +26,37 @@ impl Beacons {
     /// The partner of a pair, if its heartbeats do not arrive and its beacons say that it serves an address.
     pub(crate) fn unheard_holder(&self, now: Instant, address: IpAddr, peers: &Peers) -> Option<Member> {
         let partner = self.partner.as_ref()?;
-        partner.rule.partner_held(address).filter(|(_, until)| now < *until)?;
-        peers.get(partner.address).filter(|peer| !peer.up && !peer.has_stopped()).map(|peer| peer.member)
+        let (_, held_until) = partner.rule.partner_held(address)?;
+        let peer = peers.get(partner.address)?;
+
+        let is_unheard = !peer.up && !peer.has_stopped();
+        (is_unheard && now < held_until).then_some(peer.member)
     }
 
     /// When the partner's beacons last said that it serves an address.
     pub(crate) fn partner_last_held(&self, address: IpAddr) -> Option<Instant> {
-        Some(self.partner.as_ref()?.rule.partner_held(address)?.0)
+        let partner = self.partner.as_ref()?;
+        let (last_held, _) = partner.rule.partner_held(address)?;
+        Some(last_held)
     }
 
-    /// When a reply last crossed a dead port: that of a `peer`, or else this node's own. `None` if this node has missed none.
+    /// When the last reply to a beacon arrived from the nodes that have since stopped replying on an interface.
+    ///
+    /// That dates the failure of a switch port: the port of `peer`, or this node's own if `peer` is `None`. Returns `None`
+    /// if this node has missed no reply.
     pub(crate) fn last_crossed(&self, interface: &str, peer: Option<IpAddr>) -> Option<Instant> {
-        // Hosts may have different names for one link.
+        // Hosts may have different names for one link, so an unknown name stands for every link.
         let is_known = self.links.contains_key(interface);
-        let links = self.links.values().filter(|link| !is_known || link.name == interface);
-        let contacts = links.flat_map(|link| link.contacts.iter());
-        let silent =
-            contacts.filter(|(at, contact)| contact.misses > 0 && peer.is_none_or(|peer| peer == **at));
-        silent.filter_map(|(_, contact)| contact.replied).max()
+        self.links
+            .values()
+            .filter(|link| !is_known || link.name == interface)
+            .flat_map(|link| link.contacts.iter())
+            .filter(|(node, contact)| contact.misses > 0 && peer.is_none_or(|peer| peer == **node))
+            .filter_map(|(_, contact)| contact.replied)
+            .max()
     }
 
-    /// The hosts whose beacons hold addresses that this node holds too.
-    fn duplicate_holders(&self) -> Vec<Warning> {
-        let in_pair =
-            self.partner.iter().flat_map(|it| it.rule.conflicts().map(|address| (it.address, address)));
-        let mut all: BTreeMap<IpAddr, BTreeSet<IpAddr>> = BTreeMap::new();
-        for (holder, address) in self.links.values().flat_map(|link| link.conflicts.iter()).chain(in_pair) {
-            all.entry(holder).or_default().insert(address);
-        }
-        all.into_iter()
-            .map(|(holder, all)| Warning::SplitBrain { holder, addresses: all.into_iter().collect() })
-            .collect()
-    }
-
+    /// Completes a status that already lists the nodes and the addresses.
     pub(crate) fn add_to_status(
         &self,
         now: Instant,
@@ -59,58 +64,150 @@ impl Beacons {
         settings: &Settings,
         peers: &Peers,
     ) {
-        let (config, own) = (&settings.config, settings.endpoint.ip());
-        let addresses: Vec<_> = config.addresses_for(own).collect();
-        for one in status.addresses.iter_mut().filter(|one| one.node.is_none()) {
-            one.node = self.unheard_holder(now, one.address, peers).map(|member| member.0);
+        for entry in &mut status.addresses {
+            if entry.node.is_none() {
+                entry.node = self.unheard_holder(now, entry.address, peers).map(|member| member.0);
+            }
         }
-        let reaches = |name: &String, at: IpAddr| {
-            let contact =
-                self.links.get(name).filter(|link| link.is_up).and_then(|link| link.contacts.get(&at));
-            let unheard = peers.get(at).filter(|peer| !peer.up && Some(at) == self.partner_address());
-            contact.is_some_and(|contact| {
-                contact.is_two_way(now)
-                    && !contact.is_lost()
-                    && unheard.is_none_or(|peer| contact.outlasts(now, peer.heard))
+
+        let servable: Vec<_> = settings.config.addresses_for(settings.endpoint.ip()).collect();
+        status.beacons =
+            if servable.is_empty() { Vec::new() } else { self.interface_statuses(now, &status.nodes, peers) };
+
+        // Beacons have evidently not protected an address that is on two hosts.
+        let split_brain_warnings = self.split_brain_warnings();
+        let is_split = !split_brain_warnings.is_empty() || self.shares_address_with_rival(now, status);
+        status.protected = self
+            .partner
+            .as_ref()
+            .map(|partner| !is_split && self.protects_pair(now, partner, &servable, settings, peers));
+
+        status.warnings.extend(split_brain_warnings);
+        self.add_other_warnings(now, status);
+    }
+
+    /// For each interface that should carry beacons: the nodes that they reach, and why it could not be opened, if so.
+    fn interface_statuses(&self, now: Instant, nodes: &[NodeStatus], peers: &Peers) -> Vec<BeaconStatus> {
+        self.requested
+            .iter()
+            .map(|interface| {
+                let reached =
+                    nodes.iter().filter(|node| self.reaches_node(now, interface, node.address, peers));
+                BeaconStatus {
+                    interface: interface.clone(),
+                    reaches: reached.map(|node| node.number).collect(),
+                    problem: self.failures.get(interface).cloned(),
+                }
             })
-        };
-        let of_interface = |name: &String| BeaconStatus {
-            interface: name.clone(),
-            reaches: status.nodes.iter().filter(|it| reaches(name, it.address)).map(|it| it.number).collect(),
-            problem: self.failures.get(name).cloned(),
-        };
-        status.beacons = self.requested.iter().filter(|_| !addresses.is_empty()).map(of_interface).collect();
-        let duplicates = self.duplicate_holders();
-        let is_split = !duplicates.is_empty()
-            || status
-                .addresses
-                .iter()
-                .any(|one| one.node.is_some() && self.rivals.is_held_elsewhere(now, one.address));
-        status.protected = self.partner_address().map(|partner| {
-            // An address that only one of the two may serve needs no beacons.
-            let limits = config.node_limits();
-            let mut shared = addresses
-                .iter()
-                .filter(|one| limits.get(&one.address).is_none_or(|it| it.contains(&partner)));
-            !config.addresses_of(own).is_empty()
-                && !is_split
-                && !self.partner.as_ref().is_some_and(Partner::is_replaced)
-                && shared.all(|one| one.interfaces.iter().any(|name| reaches(name, partner)))
-        });
-        status.warnings.extend(duplicates);
-        status.warnings.extend(self.track_record.warning());
-        status.warnings.extend(self.former.running(now).map(|at| Warning::FormerPartner { at }));
-        let served = self.rivals.served().into_iter().filter(|_| status.majority == Some(true));
-        status.warnings.extend(served.map(|(holder, addresses)| Warning::OtherCluster { holder, addresses }));
-        // A node that knows of a problem with its interface reports that itself.
-        let seems_well =
-            |it: &&NodeStatus| it.up && it.interfaces.iter().all(|one| one.up && one.problem.is_none());
-        for link in self.links.values().filter(|link| self.followed.working.get(&link.name) == Some(&true)) {
-            let lost =
-                status.nodes.iter().filter(|it| link.lost().any(|at| at == it.address)).filter(seems_well);
-            status
-                .warnings
-                .extend(lost.map(|it| Warning::LinkSilent { node: it.name(), interface: link.name.clone() }));
+            .collect()
+    }
+
+    /// Whether beacons pass in both directions between this node and another on an interface.
+    fn reaches_node(&self, now: Instant, interface: &str, node: IpAddr, peers: &Peers) -> bool {
+        let Some(link) = self.links.get(interface) else { return false };
+        let Some(contact) = link.contacts.get(&node) else { return false };
+        if !link.is_up || !contact.is_two_way(now) || contact.is_lost() {
+            return false;
+        }
+
+        // The last replies of a dead partner stay valid for a while. So once its heartbeats have ended, it counts as
+        // reached only if its beacons have gone on.
+        match peers.get(node) {
+            Some(peer) if !peer.up && self.partner_address() == Some(node) => {
+                contact.outlasts(now, peer.heard)
+            }
+            _ => true,
         }
     }
+
+    /// Whether beacons reach the partner for each address that both nodes may serve. `servable` are those that this node may.
+    fn protects_pair(
+        &self,
+        now: Instant,
+        partner: &Partner,
+        servable: &[&AddressConfig],
+        settings: &Settings,
+        peers: &Peers,
+    ) -> bool {
+        let config = &settings.config;
+        if config.addresses_of(settings.endpoint.ip()).is_empty() || partner.is_replaced() {
+            return false;
+        }
+
+        // An address that only one of the two may serve needs no beacons.
+        let limits = config.node_limits();
+        let mut shared = servable
+            .iter()
+            .filter(|entry| limits.get(&entry.address).is_none_or(|nodes| nodes.contains(&partner.address)));
+        shared.all(|entry| {
+            entry.interfaces.iter().any(|interface| self.reaches_node(now, interface, partner.address, peers))
+        })
+    }
+
+    /// Whether another cluster holds an address that also has a holder in this one.
+    fn shares_address_with_rival(&self, now: Instant, status: &Status) -> bool {
+        status
+            .addresses
+            .iter()
+            .any(|entry| entry.node.is_some() && self.rivals.is_held_elsewhere(now, entry.address))
+    }
+
+    /// One warning for each host whose beacons hold addresses that this node holds too.
+    fn split_brain_warnings(&self) -> Vec<Warning> {
+        let mut by_holder: BTreeMap<IpAddr, BTreeSet<IpAddr>> = BTreeMap::new();
+        for link in self.links.values() {
+            for (holder, address) in link.conflicts.iter() {
+                by_holder.entry(holder).or_default().insert(address);
+            }
+        }
+        if let Some(partner) = &self.partner {
+            for address in partner.rule.conflicts() {
+                by_holder.entry(partner.address).or_default().insert(address);
+            }
+        }
+
+        by_holder
+            .into_iter()
+            .map(|(holder, addresses)| Warning::SplitBrain {
+                holder,
+                addresses: addresses.into_iter().collect(),
+            })
+            .collect()
+    }
+
+    /// Warns of links that pass no beacons, of former partners that still act as nodes of a pair, and of other clusters.
+    fn add_other_warnings(&self, now: Instant, status: &mut Status) {
+        if let Some(warning) = self.track_record.warning() {
+            status.warnings.push(warning);
+        }
+
+        for former_partner in self.former.running(now) {
+            status.warnings.push(Warning::FormerPartner { at: former_partner });
+        }
+
+        if status.majority == Some(true) {
+            for (holder, addresses) in self.rivals.served() {
+                status.warnings.push(Warning::OtherCluster { holder, addresses });
+            }
+        }
+
+        // A node that knows of a problem with its interface reports that itself. So a silent link is worth a warning only
+        // if both of its ends seem to work.
+        for link in self.links.values() {
+            if self.followed.working.get(&link.name) != Some(&true) {
+                continue;
+            }
+            for node in &status.nodes {
+                if link.lost().any(|lost| lost == node.address) && is_up_with_working_interfaces(node) {
+                    status
+                        .warnings
+                        .push(Warning::LinkSilent { node: node.name(), interface: link.name.clone() });
+                }
+            }
+        }
+    }
+}
+
+fn is_up_with_working_interfaces(node: &NodeStatus) -> bool {
+    node.up && node.interfaces.iter().all(|interface| interface.up && interface.problem.is_none())
 }
