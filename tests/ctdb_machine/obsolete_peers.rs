@@ -47,7 +47,7 @@ fn a_node_that_sends_only_version_1_is_reported_once() {
 #[test]
 fn a_node_that_sends_both_versions_is_not_reported() {
     let mut current = Vec::new();
-    Message::Over { life: 1 }.encode(Member(0), 5, &mut current);
+    Message::Revoked { incarnation: 1 }.encode(Member(0), 5, &mut current);
     let both = [current, heartbeat_of_version_1(1)];
     assert_eq!(events_after(both.into_iter().cycle().take(400)), []);
 }

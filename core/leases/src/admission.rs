@@ -65,7 +65,7 @@ impl Leases {
 
     /// Whether the host has yet to remove an address.
     #[must_use]
-    pub fn releases(&self, address: IpAddr) -> bool {
+    pub fn has_yet_to_release(&self, address: IpAddr) -> bool {
         self.holdings.state(address) == Some(State::Releasing)
     }
 

@@ -130,7 +130,7 @@ impl Leases {
     }
 
     /// Records that a majority has just granted the heartbeat that was sent at `sent_at` (rule 2).
-    pub(super) fn majority_answered(&mut self, now: Instant, sent_at: Instant) {
+    pub(super) fn on_majority_grant(&mut self, now: Instant, sent_at: Instant) {
         // Grants that are this late give no lease, and do not count as a measurement either.
         let round_trip = now.since(sent_at);
         if round_trip >= self.timing.lease {
@@ -209,8 +209,8 @@ mod tests {
             me: Member(0),
             voters: (0..cluster.nodes).map(Member).collect(),
             timing: Timing::NORMAL,
-            life: 1,
-            pairs: false,
+            incarnation: 1,
+            two_node_rule: false,
             plants: Plants::default(),
         };
         let mut leases = Leases::new(config, Instant::START);
@@ -237,8 +237,8 @@ mod tests {
     fn receive_grants(leases: &mut Leases, now: Instant, nodes: u32, number: u64) {
         for peer in (1..nodes).map(Member) {
             leases.grants.request(now, peer, (1, number), Timing::NORMAL.requested(), true);
-            let grant = Message::Answer { number, life: 1, term: leases.term(), knows: 0 };
-            leases.handle(now, Input::Heard(peer, grant), &mut Vec::new());
+            let grant = Message::Grant { number, incarnation: 1, term: leases.term(), known_digest: 0 };
+            leases.handle(now, Input::Received(peer, grant), &mut Vec::new());
         }
     }
 

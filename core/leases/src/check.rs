@@ -25,7 +25,7 @@ impl Leases {
 
         if let Some(term) = self.election.own_term() {
             assert_eq!(term.leader, self.me, "a node stands for its own term");
-            assert_eq!(term.life, self.incarnation, "a node stands for its own term");
+            assert_eq!(term.incarnation, self.incarnation, "a node stands for its own term");
             if !self.plants.has(Plant::LeaseRevives) {
                 assert!(self.lease.is_held(), "a candidate or leader holds a lease");
             }

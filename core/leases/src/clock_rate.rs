@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use standin_base::time::{Duration, Instant};
 
 /// How often a node sends the reading of its clock.
-pub const SAID_EVERY: Duration = Duration::from_secs(60);
+pub const READING_INTERVAL: Duration = Duration::from_secs(60);
 /// A reading that arrives sooner after the last sample is ignored. It would mostly measure the messages' delays.
 const SAMPLE_INTERVAL_MIN: Duration = Duration::from_secs(30);
 const BATCH_SIZE: usize = 3;
@@ -46,7 +46,7 @@ impl ClockRate {
     ///
     /// The first time that the rates differ too much, returns by how many parts per million the peer's clock runs fast.
     /// The result is negative for a clock that runs slow, or that has stalled for a while.
-    pub fn heard(&mut self, now: Instant, peer_clock: u64) -> Option<i32> {
+    pub fn record_reading(&mut self, now: Instant, peer_clock: u64) -> Option<i32> {
         let last_sample = self.batch.last().or(self.baseline.as_ref());
         if last_sample.is_some_and(|sample| now.since(sample.received_at) < SAMPLE_INTERVAL_MIN) {
             return None;
@@ -91,17 +91,17 @@ mod tests {
     /// The rates that are reported for a clock that is right for `correct_minutes`, and then gains `ppm`. The peer
     /// sends a reading every minute, one for each of the delays.
     fn reported_rates(correct_minutes: u64, ppm: i64, delays_in_millis: &[u64]) -> Vec<i32> {
-        let wrong_from = correct_minutes * SAID_EVERY.0;
+        let wrong_from = correct_minutes * READING_INTERVAL.0;
         let initial_offset = 77;
         let mut rate = ClockRate::default();
         let mut reported = Vec::new();
 
         for (minute, delay) in delays_in_millis.iter().enumerate() {
-            let sent_at = minute as u64 * SAID_EVERY.0;
+            let sent_at = minute as u64 * READING_INTERVAL.0;
             let gained = sent_at.saturating_sub(wrong_from) as i64 * ppm / 1_000_000;
             let peer_clock = sent_at.saturating_add_signed(gained) + initial_offset;
 
-            if let Some(gain) = rate.heard(Instant(sent_at + delay * 1_000), peer_clock) {
+            if let Some(gain) = rate.record_reading(Instant(sent_at + delay * 1_000), peer_clock) {
                 reported.push(gain);
             }
         }
@@ -137,7 +137,7 @@ mod tests {
         for interval in [0, 1, SAMPLE_INTERVAL_MIN.0, u64::MAX / 8] {
             let mut rate = ClockRate::default();
             for (index, peer_clock) in readings.into_iter().enumerate() {
-                rate.heard(Instant(index as u64 * interval), peer_clock);
+                rate.record_reading(Instant(index as u64 * interval), peer_clock);
             }
         }
     }

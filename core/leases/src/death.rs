@@ -54,7 +54,7 @@ impl Leases {
         }
 
         // A repeated notice ends no grant, so each node relays a notice at most once.
-        let has_ended_grant = self.grants.end_by_death(now, node, incarnation);
+        let has_ended_grant = self.grants.end_after_death_notice(now, node, incarnation);
         if !has_ended_grant {
             return;
         }
@@ -75,7 +75,7 @@ impl Leases {
 impl Message {
     /// If this is a death notice, returns the node and the incarnation that has died.
     pub fn as_death_notice(&self) -> Option<(Member, u64)> {
-        if let Self::Gone { of: node, life: incarnation, term } = *self
+        if let Self::Revocation { node, incarnation, term } = *self
             && term == Term::default()
         {
             Some((node, incarnation))
@@ -86,5 +86,5 @@ impl Message {
 }
 
 fn death_notice_of(node: Member, incarnation: u64) -> Message {
-    Message::Gone { of: node, life: incarnation, term: Term::default() }
+    Message::Revocation { node, incarnation, term: Term::default() }
 }

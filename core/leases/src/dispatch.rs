@@ -48,9 +48,9 @@ impl Leases {
             return;
         }
         if let Message::Heartbeat { report, .. } = message
-            && self.is_dead(from, report.life)
+            && self.is_dead(from, report.incarnation)
         {
-            out.push(Effect::Send(from, Message::Over { life: report.life }));
+            out.push(Effect::Send(from, Message::Revoked { incarnation: report.incarnation }));
             return;
         }
 
@@ -78,11 +78,11 @@ impl Leases {
 
     fn dispatch(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
         match *message {
-            Message::Heartbeat { number, asks: requested, term, ref report, shuns: excluded } => {
+            Message::Heartbeat { number, requested, term, ref report, excluded } => {
                 let heartbeat = Heartbeat { from, number, requested, term, report: report.clone(), excluded };
                 self.on_heartbeat(now, heartbeat, out);
             }
-            Message::Answer { number, life: incarnation, term, knows: known_digest } => {
+            Message::Grant { number, incarnation, term, known_digest } => {
                 self.observe_term(term);
                 self.peers.acknowledge(from, known_digest);
                 self.on_grant(now, from, incarnation, number, out);
@@ -91,22 +91,22 @@ impl Leases {
                     self.resend_missing_lists(now, from);
                 }
             }
-            Message::Over { life: incarnation } => self.on_revoked(now, incarnation, out),
-            Message::HasEnded { of: node, number, term, lasts: validity } => {
+            Message::Revoked { incarnation } => self.on_revoked(now, incarnation, out),
+            Message::ExpiryQuery { node, number, term, validity } => {
                 self.on_expiry_query(now, from, QueryId { node, number, term }, validity, out);
             }
-            Message::Ended { of: node, number, term } => {
+            Message::ExpiryConfirmation { node, number, term } => {
                 self.on_expiry_confirmation(now, from, QueryId { node, number, term }, out);
             }
-            Message::Gone { of: node, life: incarnation, term } => {
+            Message::Revocation { node, incarnation, term } => {
                 self.on_revocation(node, incarnation, term);
             }
-            Message::Candidate { term, real: is_binding, reaches } => {
+            Message::Candidate { term, is_binding, reaches } => {
                 // The election needs this node to have a lease, and the candidate is evidently there to grant one.
                 self.retry_soon(now);
                 self.on_vote_request(now, from, (term, Round::from_flag(is_binding)), reaches, out);
             }
-            Message::Vote { term, real: is_binding, ref report } => {
+            Message::Vote { term, is_binding, ref report } => {
                 // A new leader builds on the reports in its votes, so a vote is useless without its address lists.
                 if let Some(report) = self.peers.resolve_lists(from, report.clone()) {
                     self.on_vote(now, from, (term, Round::from_flag(is_binding)), report, out);
@@ -114,14 +114,13 @@ impl Leases {
             }
             Message::Resigned { term, successor } => self.election.on_resignation(term, successor),
             Message::ServedElsewhere { by_sender } => self.defer_to_foreign_list(now, by_sender),
-            Message::Order { term, life: incarnation, answers: granted_heartbeat, number, ref addresses } => {
+            Message::Assignment { term, incarnation, granted_heartbeat, number, ref addresses } => {
                 let addresses = addresses.clone();
-                let assignment =
-                    Assignment { term, incarnation, heartbeat: granted_heartbeat, number, addresses };
+                let assignment = Assignment { term, incarnation, granted_heartbeat, number, addresses };
                 self.on_assignment(now, assignment, out);
             }
             // The caller passes these to `Membership`.
-            Message::Nodes { .. } | Message::Kept { .. } => {}
+            Message::NodeList { .. } | Message::ListStored { .. } => {}
         }
     }
 
@@ -148,7 +147,7 @@ impl Leases {
         if let Some(renewal) = self.lease.renewed_at(needed)
             && previous_renewal.is_none_or(|previous| renewal > previous)
         {
-            self.majority_answered(now, renewal);
+            self.on_majority_grant(now, renewal);
         }
     }
 
@@ -245,7 +244,7 @@ impl Leases {
         if !self.plants.has(Plant::VoucherAnswers) {
             self.grants.suspend(now, node, validity.min(SUSPENSION_MAX));
         }
-        out.push(Effect::Send(from, Message::Ended { of: node, number, term }));
+        out.push(Effect::Send(from, Message::ExpiryConfirmation { node, number, term }));
     }
 
     /// Counts a confirmation if this node leads the query's term, and revokes the queried node once a majority agrees.

@@ -195,7 +195,7 @@ impl Leases {
             return true;
         }
 
-        let has_new_incarnation = self.grants.incarnation(last_leader) > self.term().life;
+        let has_new_incarnation = self.grants.incarnation(last_leader) > self.term().incarnation;
         let has_no_lease = self.report_of(last_leader).is_some_and(|report| !report.leased);
         has_new_incarnation || has_no_lease || !self.is_in_contact_with_leader(now)
     }
@@ -213,7 +213,7 @@ impl Leases {
         // Under the two-node rule a node elects itself, so a missing grant is not enough: the leader must be silent.
         match self.partner() {
             Some(partner) => partner == leader && now < self.apart_at(),
-            None => self.silence(now, leader).is_some_and(|silence| silence < self.peer_timeout()),
+            None => self.time_since_contact(now, leader).is_some_and(|silence| silence < self.peer_timeout()),
         }
     }
 
@@ -302,14 +302,14 @@ impl Leases {
         assert!(!self.leads(), "a leader does not campaign");
 
         let number = self.term().number.saturating_add(1);
-        let term = Term { number, leader: self.me, life: self.incarnation };
+        let term = Term { number, leader: self.me, incarnation: self.incarnation };
         let length = self.timing.lengthened(VOTE_VALIDITY).times(self.campaign_length());
         self.election.retry_at = now + self.campaign_retry_delay(now, round, length);
         self.election.role =
             Role::Candidate(Campaign { term, round, closes_at: now + length, votes: SortedMap::new() });
 
         let is_binding = round == Round::Vote;
-        out.push(Effect::SendAll(Message::Candidate { term, real: is_binding, reaches: self.reach(now) }));
+        out.push(Effect::SendAll(Message::Candidate { term, is_binding, reaches: self.reach(now) }));
 
         // Where a single node is a quorum, its own vote is enough.
         self.count_votes(now, out);
@@ -353,7 +353,7 @@ impl Leases {
     ) {
         // A repeated campaign can reuse its term, so a vote may be of any age. A voter that has restarted since has
         // forgotten it, and may have accepted addresses from the former leader.
-        if report.life < self.grants.incarnation(from) {
+        if report.incarnation < self.grants.incarnation(from) {
             return;
         }
 
@@ -409,7 +409,7 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         assert_eq!(term.leader, self.me, "a node wins only its own term");
-        assert_eq!(term.life, self.incarnation, "a node wins only a term of its current incarnation");
+        assert_eq!(term.incarnation, self.incarnation, "a node wins only a term of its current incarnation");
         self.observe_term(term);
 
         let mut leader = Leader::new(term, self.lapses.can_be_undone());
@@ -472,7 +472,7 @@ impl Leases {
         }
 
         let report = self.report(now);
-        out.push(Effect::Send(from, Message::Vote { term, real: is_binding, report }));
+        out.push(Effect::Send(from, Message::Vote { term, is_binding, report }));
     }
 
     /// Whether this node refuses a candidate for being poorly connected. Such a leader would soon have to hand over.
@@ -568,7 +568,7 @@ impl Election {
     }
 
     /// Records that the current term's leader has sent an assignment, which shows that it has won its election.
-    pub(super) fn leader_is_active(&mut self) {
+    pub(super) fn record_leader_activity(&mut self) {
         // An assignment that was in flight when the leader resigned proves nothing.
         let has_resigned = self.resigned == self.term;
         self.vacant = has_resigned;
@@ -657,8 +657,8 @@ mod tests {
             me,
             voters: [0, 1, 2].map(Member).into(),
             timing: Timing::NORMAL,
-            life: incarnation,
-            pairs: false,
+            incarnation,
+            two_node_rule: false,
             plants: Plants::default(),
         };
         Leases::new(config, Instant::START)
@@ -688,7 +688,7 @@ mod tests {
     #[test]
     fn the_highest_term_does_not_overflow() {
         let mut node = one_of_three(Member(0), 1);
-        let highest = Term { number: u64::MAX, leader: Member(1), life: u64::MAX };
+        let highest = Term { number: u64::MAX, leader: Member(1), incarnation: u64::MAX };
         let mut out = Vec::new();
 
         // Node 2 grants every heartbeat, so the node has a lease. Once, its grants name a term whose leader is never heard.
@@ -698,8 +698,8 @@ mod tests {
 
             let term = if step == 15 { highest } else { Term::default() };
             for number in 1..=step * 4 {
-                let grant = Message::Answer { number, life: 1, knows: 0, term };
-                node.handle(now, Input::Heard(Member(2), grant), &mut out);
+                let grant = Message::Grant { number, incarnation: 1, known_digest: 0, term };
+                node.handle(now, Input::Received(Member(2), grant), &mut out);
             }
         }
 

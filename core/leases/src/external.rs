@@ -76,7 +76,7 @@ impl Leases {
 
         let mut live_reports = self.peers.reports().iter().filter(|(member, _)| self.is_live(now, **member));
         live_reports.any(|(member, report)| {
-            let follows_assignment = report.order > 0;
+            let follows_assignment = report.assignment > 0;
             let uses_leases = !self.grants.is_external(now, *member);
             follows_assignment
                 || (uses_leases && report.lists().holds.iter().any(|address| held.contains(address)))

@@ -47,9 +47,9 @@ impl Leases {
         self.poll_lease(now, out);
 
         match message {
-            Message::Heartbeat { asks: requested, number, report, .. } => {
+            Message::Heartbeat { requested, number, report, .. } => {
                 let is_stale =
-                    from.is_some_and(|from| self.grants.is_superseded(from, (report.life, *number)));
+                    from.is_some_and(|from| self.grants.is_superseded(from, (report.incarnation, *number)));
                 // Addresses that an external mechanism has placed are not held under a lease.
                 let is_external = *requested >= EXTERNAL_GRANT;
                 if is_stale || is_external {
@@ -57,7 +57,7 @@ impl Leases {
                 }
                 self.handle_foreign_heartbeat(now, from, report, prevails, out)
             }
-            Message::Over { life: incarnation } => {
+            Message::Revoked { incarnation } => {
                 // Rule 3: the other node has found an address on both, and has decided against this one.
                 let is_for_own_lease = *incarnation == self.incarnation && self.lease.is_held();
                 if is_for_own_lease && !prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
@@ -70,16 +70,16 @@ impl Leases {
                 None
             }
             Message::ServedElsewhere { by_sender: false }
-            | Message::Answer { .. }
-            | Message::HasEnded { .. }
-            | Message::Ended { .. }
-            | Message::Gone { .. }
+            | Message::Grant { .. }
+            | Message::ExpiryQuery { .. }
+            | Message::ExpiryConfirmation { .. }
+            | Message::Revocation { .. }
             | Message::Candidate { .. }
             | Message::Vote { .. }
             | Message::Resigned { .. }
-            | Message::Order { .. }
-            | Message::Nodes { .. }
-            | Message::Kept { .. } => None,
+            | Message::Assignment { .. }
+            | Message::NodeList { .. }
+            | Message::ListStored { .. } => None,
         }
     }
 
@@ -98,7 +98,7 @@ impl Leases {
             && self.holdings.overlaps(&report.lists().holds);
         if is_conflict {
             if prevails {
-                return Some(Message::Over { life: report.life });
+                return Some(Message::Revoked { incarnation: report.incarnation });
             }
             self.yield_to_foreign_list(now, out);
         }
@@ -127,7 +127,7 @@ impl Leases {
     fn is_switching_lists(&self, now: Instant, from: Option<Member>, report: &Report) -> bool {
         self.needs_permits()
             && report.hears.contains(self.me)
-            && from.is_some_and(|from| self.grants.covers(now, from, report.life))
+            && from.is_some_and(|from| self.grants.covers(now, from, report.incarnation))
     }
 
     /// Releases everything, and stays silent as behind a foreign list. The caller repeats this for as long as a node may

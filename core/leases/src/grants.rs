@@ -148,7 +148,7 @@ impl Grants {
     ///
     /// Nothing happens if the death is known already, or if the latest grant went to another incarnation. That grant
     /// may belong to a daemon that is alive, even if its number is lower, since the time of day can be set back.
-    pub(super) fn end_by_death(&mut self, now: Instant, member: Member, incarnation: u64) -> bool {
+    pub(super) fn end_after_death_notice(&mut self, now: Instant, member: Member, incarnation: u64) -> bool {
         let Some(grant) = self.members.get_mut(&member) else { return false };
         let is_latest_granted = grant.incarnation == incarnation && grant.number > 0;
         if !is_latest_granted || grant.dead {
@@ -247,13 +247,13 @@ impl Grants {
         for (member, grant) in &mut self.members {
             // Heartbeats are counted per incarnation, so this needs the incarnation's old number.
             grant.number = renumber(Count::Heartbeat(*member, grant.incarnation), grant.number);
-            grant.incarnation = renumber(Count::Life(*member), grant.incarnation);
+            grant.incarnation = renumber(Count::Incarnation(*member), grant.incarnation);
         }
 
         self.revoked = self
             .revoked
             .iter()
-            .map(|&(member, incarnation)| (member, renumber(Count::Life(member), incarnation)))
+            .map(|&(member, incarnation)| (member, renumber(Count::Incarnation(member), incarnation)))
             .collect();
     }
 }

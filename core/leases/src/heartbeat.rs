@@ -82,7 +82,8 @@ impl Leases {
     /// them.
     #[must_use]
     pub fn knows_lists(&self, now: Instant, peer: Member, digest: u64) -> bool {
-        let is_in_contact = self.silence(now, peer).is_some_and(|silence| silence < self.timing.lease);
+        let is_in_contact =
+            self.time_since_contact(now, peer).is_some_and(|silence| silence < self.timing.lease);
         is_in_contact && self.peers.has_acknowledged(peer, digest)
     }
 
@@ -131,12 +132,12 @@ impl Leases {
     pub(super) fn report(&mut self, now: Instant) -> Report {
         let Digested { digest, lists } = self.holdings.publish();
         Report {
-            life: self.incarnation,
-            order: self.holdings.assignment_number(),
+            incarnation: self.incarnation,
+            assignment: self.holdings.assignment_number(),
             leased: self.lease.is_held(),
             hears: self.peers.heard_within(now, self.timing.lease),
             reaches: self.others().filter(|voter| self.grants.is_active(now, *voter)).collect(),
-            word: self.heartbeats.flags,
+            flags: self.heartbeats.flags,
             digest,
             lists: Some(lists),
         }
@@ -172,7 +173,7 @@ impl Leases {
             report.lists = None;
         }
 
-        Message::Heartbeat { number, asks: requested, term: self.term(), report, shuns: excluded }
+        Message::Heartbeat { number, requested, term: self.term(), report, excluded }
     }
 
     /// Begins or extends the lease as far as the grants received allow.
@@ -298,12 +299,13 @@ impl Leases {
         }
 
         // A late duplicate must not delay the takeover from a partner that has died since.
-        let is_duplicate = report.life == self.grants.incarnation(from) && number <= self.grants.number(from);
+        let is_duplicate =
+            report.incarnation == self.grants.incarnation(from) && number <= self.grants.number(from);
         if hears_me && self.partner().is_some() && !is_duplicate {
             self.pair.mutual_at = Some(now);
         }
 
-        if !self.is_overtaken(now, from, (report.life, number)) {
+        if !self.is_heartbeat_overtaken(now, from, (report.incarnation, number)) {
             self.pair.partner_requests = heartbeat.requested;
             self.note_early_claims(from, report);
 
@@ -350,7 +352,7 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         let Heartbeat { from, number, term, .. } = heartbeat;
-        let incarnation = heartbeat.report.life;
+        let incarnation = heartbeat.report.incarnation;
         let hears_me = heartbeat.sender_hears(self.me);
         let is_excluded = self.is_excluded_by_leader(now, from);
         let was_live = self.is_live(now, from);
@@ -367,7 +369,7 @@ impl Leases {
 
         match self.grants.request(now, from, (incarnation, number), length, is_eligible) {
             Verdict::Revoked if is_spared => self.reply(from, DENIAL, incarnation, out),
-            Verdict::Revoked => out.push(Effect::Send(from, Message::Over { life: incarnation })),
+            Verdict::Revoked => out.push(Effect::Send(from, Message::Revoked { incarnation })),
             Verdict::Denied => self.reply(from, DENIAL, incarnation, out),
             Verdict::Superseded(later_incarnation) => self.reply(from, DENIAL, later_incarnation, out),
             Verdict::Reordered => self.reply(from, number, incarnation, out),
@@ -397,7 +399,7 @@ impl Leases {
     pub(super) fn reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
         let term = self.term();
         let known_digest = self.peers.digest_of(to);
-        out.push(Effect::Send(to, Message::Answer { number, life: incarnation, term, knows: known_digest }));
+        out.push(Effect::Send(to, Message::Grant { number, incarnation, term, known_digest }));
     }
 
     /// Passes the report of a granted heartbeat to the leader, if that is this node, and stores it.
@@ -421,7 +423,7 @@ impl Leases {
         }
 
         if self.mode() == Mode::Pair {
-            self.partner_reported(from, is_first_in_term);
+            self.on_partner_report(from, is_first_in_term);
         }
         self.store_report(from, report);
 
@@ -435,7 +437,7 @@ impl Leases {
         let previous = self.report_of(from);
         let affects_placement = previous.is_none_or(|previous| !leads_to_same_placement(previous, &report));
         let has_missed_restart =
-            report.leased && previous.is_some_and(|previous| previous.life != report.life);
+            report.leased && previous.is_some_and(|previous| previous.incarnation != report.incarnation);
 
         if previous != Some(&report) {
             self.peers.set_report(from, report);
@@ -468,7 +470,7 @@ impl Leases {
 /// Whether two reports of one node agree in everything that placement depends on.
 fn leads_to_same_placement(previous: &Report, current: &Report) -> bool {
     previous.leased == current.leased
-        && previous.word == current.word
+        && previous.flags == current.flags
         && (previous.digest == current.digest || previous.lists().same_placement_inputs(current.lists()))
 }
 
@@ -532,8 +534,14 @@ mod tests {
     /// The time between the first two heartbeats of a node, if it has a change to report right after the first.
     fn spacing(address_count: u32, timing: Timing) -> Duration {
         let voters = [0, 1, 2].map(Member).into();
-        let config =
-            Config { me: Member(0), voters, timing, life: 1, pairs: false, plants: Plants::default() };
+        let config = Config {
+            me: Member(0),
+            voters,
+            timing,
+            incarnation: 1,
+            two_node_rule: false,
+            plants: Plants::default(),
+        };
         let mut leases = Leases::new(config, Instant::START);
         let mut out = Vec::new();
         let now = Instant::START + Duration::from_secs(10);
@@ -547,8 +555,8 @@ mod tests {
         leases.set_flags(now, 1);
         leases.handle(now, Input::Wake, &mut out);
         for voter in [Member(1), Member(2)] {
-            let grant = Message::Answer { number: 1, life: 1, term: leases.term(), knows: 0 };
-            leases.handle(now, Input::Heard(voter, grant), &mut out);
+            let grant = Message::Grant { number: 1, incarnation: 1, term: leases.term(), known_digest: 0 };
+            leases.handle(now, Input::Received(voter, grant), &mut out);
         }
         assert!(leases.lease_end().is_some());
 

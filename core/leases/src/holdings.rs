@@ -78,7 +78,7 @@ pub(super) struct Assignment {
     /// The incarnation of this node that it is meant for.
     pub(super) incarnation: u64,
     /// The number of this node's last heartbeat that the leader had granted.
-    pub(super) heartbeat: u64,
+    pub(super) granted_heartbeat: u64,
     /// Increases with each assignment of that leader.
     pub(super) number: u64,
     pub(super) addresses: Addresses,
@@ -133,7 +133,7 @@ impl Leases {
 
         // The assignment shows that there is a leader, even if this node cannot accept it.
         self.observe_term(assignment.term);
-        self.election.leader_is_active();
+        self.election.record_leader_activity();
         self.end_campaign_backoff(now);
 
         if !self.may_accept_assignment(now) {
@@ -164,7 +164,7 @@ impl Leases {
     /// Whether the leader may have given the addresses of an assignment to another node since it sent it.
     fn is_stale_assignment(&self, assignment: &Assignment) -> bool {
         let is_for_other_incarnation = assignment.incarnation != self.incarnation;
-        let predates_lease = self.lease.began_after(assignment.heartbeat);
+        let predates_lease = self.lease.began_after(assignment.granted_heartbeat);
         let is_overtaken =
             assignment.term == self.term() && assignment.number <= self.holdings.assignment_number;
 
@@ -509,7 +509,7 @@ impl Holdings {
     fn start_acquiring(&mut self, address: IpAddr, out: &mut Vec<Effect>) {
         self.hosted.set(address, State::Acquiring);
         self.changes += 1;
-        out.push(Effect::PutOn(address));
+        out.push(Effect::Acquire(address));
     }
 
     fn mark_held(&mut self, address: IpAddr) {
@@ -530,7 +530,7 @@ impl Holdings {
         for address in addresses {
             self.hosted.set(address, State::Releasing);
             self.changes += 1;
-            out.push(Effect::TakeOff(address));
+            out.push(Effect::Release(address));
         }
     }
 
@@ -563,7 +563,7 @@ impl Holdings {
             self.hosted.set(address, State::Kept);
             self.changes += 1;
             // The caller sees from `Leases::keeps` that it must leave the address in the kernel.
-            out.push(Effect::TakeOff(address));
+            out.push(Effect::Release(address));
         }
     }
 
@@ -638,6 +638,6 @@ impl Holdings {
     }
 
     pub(super) fn renumber(&mut self, leader: Member, renumber: &mut Renumber<'_>) {
-        self.assignment_number = renumber(Count::Order(leader), self.assignment_number);
+        self.assignment_number = renumber(Count::Assignment(leader), self.assignment_number);
     }
 }

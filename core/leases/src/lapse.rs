@@ -137,7 +137,7 @@ impl Report {
     /// Whether the sender has a lease and waits for its first assignment, with addresses that it has not released.
     pub fn is_resuming(&self) -> bool {
         let lists = self.lists();
-        let awaits_assignment = self.leased && self.order == 0 && lists.holds.is_empty();
+        let awaits_assignment = self.leased && self.assignment == 0 && lists.holds.is_empty();
         awaits_assignment && !lists.leaving.is_empty()
     }
 }

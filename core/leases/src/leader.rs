@@ -122,14 +122,15 @@ impl NodeRecord {
 
     /// Whether this record comes from a later report than `report`.
     fn is_newer_than(&self, report: &Report) -> bool {
-        let is_same_incarnation = self.incarnation == Some(report.life);
-        self.incarnation > Some(report.life) || (is_same_incarnation && self.accepted > report.order)
+        let is_same_incarnation = self.incarnation == Some(report.incarnation);
+        self.incarnation > Some(report.incarnation)
+            || (is_same_incarnation && self.accepted > report.assignment)
     }
 
     /// Whether `report` only repeats what is recorded.
     fn matches(&self, report: &Report) -> bool {
-        self.incarnation == Some(report.life)
-            && self.accepted == report.order
+        self.incarnation == Some(report.incarnation)
+            && self.accepted == report.assignment
             && self.leased == report.leased
             && self.digest == report.digest
     }
@@ -186,7 +187,7 @@ struct Revocation {
 impl Revocation {
     /// Tells all voters to refuse the incarnation.
     fn announcement(&self, term: Term) -> Effect {
-        Effect::SendAll(Message::Gone { of: self.member, life: self.incarnation, term })
+        Effect::SendAll(Message::Revocation { node: self.member, incarnation: self.incarnation, term })
     }
 }
 
@@ -315,10 +316,10 @@ impl Leader {
 
     /// A node's latest assignment, if the leader has sent it and the node's `report` does not acknowledge it.
     pub(super) fn assignment_in_flight(&self, member: Member, report: &Report) -> Option<&Addresses> {
-        let latest = self.latest_assignment(member, report.life)?;
+        let latest = self.latest_assignment(member, report.incarnation)?;
 
         // An assignment that still waits for an unreachable node can be replaced without harm.
-        let is_in_flight = latest.number > report.order && self.sent.contains_key(&member);
+        let is_in_flight = latest.number > report.assignment && self.sent.contains_key(&member);
         is_in_flight.then_some(&latest.addresses)
     }
 
@@ -331,8 +332,8 @@ impl Leader {
 impl Leader {
     /// Records a node's report, and returns whether it changed anything.
     pub(super) fn record_report(&mut self, from: Member, report: &Report) -> bool {
-        let incarnation = report.life;
-        let accepted = report.order;
+        let incarnation = report.incarnation;
+        let accepted = report.assignment;
 
         // Reports can arrive out of order, and an old one may lack an address that the node has acquired since.
         let known = self.nodes.get(&from).filter(|node| node.incarnation.is_some());
@@ -536,7 +537,7 @@ impl Leader {
         let ExpiryQuery { number, validity, .. } = *query;
         for &voter in view.voters {
             if voter != member && !query.confirmed_by.contains(&voter) {
-                let message = Message::HasEnded { of: member, number, term: self.term, lasts: validity };
+                let message = Message::ExpiryQuery { node: member, number, term: self.term, validity };
                 out.push(Effect::Send(voter, message));
             }
         }
@@ -738,10 +739,10 @@ impl Leader {
             // A node ignores an assignment that names a heartbeat from before its lease. The leader's own assignment
             // applies immediately, so it cannot be that old.
             let granted_heartbeat = if member == view.me { u64::MAX } else { view.grants.number(member) };
-            let message = Message::Order {
+            let message = Message::Assignment {
                 term: self.term,
-                life: incarnation,
-                answers: granted_heartbeat,
+                incarnation,
+                granted_heartbeat,
                 number: latest.number,
                 addresses: latest.addresses.clone(),
             };

@@ -130,11 +130,16 @@ impl Leases {
 
         for effect in own {
             let Effect::Send(_, message) = effect else { unreachable!("only messages were taken out") };
-            let Message::Order { term, life: incarnation, answers: heartbeat, number, addresses } = message
+            let Message::Assignment { term, incarnation, granted_heartbeat: heartbeat, number, addresses } =
+                message
             else {
                 unreachable!("a leader sends itself only assignments");
             };
-            self.on_assignment(now, Assignment { term, incarnation, heartbeat, number, addresses }, out);
+            self.on_assignment(
+                now,
+                Assignment { term, incarnation, granted_heartbeat: heartbeat, number, addresses },
+                out,
+            );
         }
     }
 
@@ -148,7 +153,8 @@ impl Leases {
         needed: &[Member],
         out: &mut Vec<Effect>,
     ) -> bool {
-        let is_heard = self.silence(now, unreachable).is_some_and(|silence| silence < self.timing.lease);
+        let is_heard =
+            self.time_since_contact(now, unreachable).is_some_and(|silence| silence < self.timing.lease);
         if !self.leads() || is_heard {
             return false;
         }

@@ -170,10 +170,12 @@ pub struct Config {
     /// The lengths of this node's lease and of its other intervals.
     pub timing: Timing,
     /// The first incarnation. It must be higher at each start, so the daemon uses the time of day.
-    pub life: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "life"))]
+    pub incarnation: u64,
     /// Whether the two-node rule applies: of exactly two voters, either is a quorum. During a partition both have a
     /// lease.
-    pub pairs: bool,
+    #[cfg_attr(feature = "serde", serde(alias = "pairs"))]
+    pub two_node_rule: bool,
     /// A deliberate bug for the tests to find, if any.
     pub plants: Plants,
 }
@@ -185,11 +187,14 @@ pub enum Input {
     /// [`Leases::next_deadline`] has passed.
     Wake,
     /// A message was received from another voter.
-    Heard(Member, Message),
+    #[cfg_attr(feature = "serde", serde(alias = "Heard"))]
+    Received(Member, Message),
     /// The host has added an address that this node asked it to acquire.
-    IsOn(IpAddr),
+    #[cfg_attr(feature = "serde", serde(alias = "IsOn"))]
+    Acquired(IpAddr),
     /// The host has removed an address that this node asked it to release.
-    TakenOff(IpAddr),
+    #[cfg_attr(feature = "serde", serde(alias = "TakenOff"))]
+    Released(IpAddr),
 }
 
 /// An action for the caller to carry out.
@@ -201,17 +206,21 @@ pub enum Effect {
     /// Send a message to every other voter, without retransmission.
     SendAll(Message),
     /// Add an address to the host and announce it, then report that as an [`Input`].
-    PutOn(IpAddr),
+    #[cfg_attr(feature = "serde", serde(alias = "PutOn"))]
+    Acquire(IpAddr),
     /// Remove an address from the host immediately, then report that as an [`Input`]. If this node
     /// [keeps](Leases::keeps) the address, only stop serving it.
-    TakeOff(IpAddr),
+    #[cfg_attr(feature = "serde", serde(alias = "TakeOff"))]
+    Release(IpAddr),
     /// The lease was renewed: the fence must cut off every address at this time unless it is renewed again.
     HoldUntil(Instant),
     /// Send a message to the node with this address, which need not be a voter.
-    Tell(IpAddr, Message),
+    #[cfg_attr(feature = "serde", serde(alias = "Tell"))]
+    SendToAddress(IpAddr, Message),
     /// Store a node list durably, then call [`Membership::stored`](membership::Membership::stored) or
     /// [`Membership::store_failed`](membership::Membership::store_failed).
-    Keep(Box<NodeList>),
+    #[cfg_attr(feature = "serde", serde(alias = "Keep"))]
+    StoreList(Box<NodeList>),
 }
 
 /// One node's state in the lease protocol.
@@ -265,7 +274,7 @@ impl Leases {
     /// Creates a node that starts now and holds no address.
     #[must_use]
     pub fn new(config: Config, now: Instant) -> Self {
-        let Config { me, voters, timing, life: incarnation, pairs, plants } = config;
+        let Config { me, voters, timing, incarnation, two_node_rule: pairs, plants } = config;
         Self {
             me,
             incarnation,
@@ -298,9 +307,9 @@ impl Leases {
 
         match input {
             Input::Wake => {}
-            Input::Heard(from, message) => self.receive(now, from, &message, out),
-            Input::IsOn(address) => self.on_acquired(now, address),
-            Input::TakenOff(address) => self.on_released(now, address, out),
+            Input::Received(from, message) => self.receive(now, from, &message, out),
+            Input::Acquired(address) => self.on_acquired(now, address),
+            Input::Released(address) => self.on_released(now, address, out),
         }
 
         self.poll_timers(now, out);
@@ -324,9 +333,9 @@ impl Leases {
     #[must_use]
     pub fn is_relevant(&self, input: &Input) -> bool {
         match input {
-            Input::IsOn(address) => self.holdings.state(*address) == Some(State::Acquiring),
-            Input::TakenOff(address) => self.holdings.state(*address) == Some(State::Releasing),
-            Input::Wake | Input::Heard(..) => true,
+            Input::Acquired(address) => self.holdings.state(*address) == Some(State::Acquiring),
+            Input::Released(address) => self.holdings.state(*address) == Some(State::Releasing),
+            Input::Wake | Input::Received(..) => true,
         }
     }
 
@@ -411,7 +420,10 @@ impl Leases {
         });
 
         // The allowance for many addresses never shrinks, because grants that rely on it may still be running.
-        self.timing = Timing { many: self.timing.many.max(timing.many), ..timing };
+        self.timing = Timing {
+            release_allowance: self.timing.release_allowance.max(timing.release_allowance),
+            ..timing
+        };
         self.lease.carry_over(lease_end);
         self.heartbeats.send_at(now);
     }
@@ -502,7 +514,7 @@ impl Leases {
 
     /// The time since the last message from `member`; `None` if there was none.
     #[must_use]
-    pub fn silence(&self, now: Instant, member: Member) -> Option<Duration> {
+    pub fn time_since_contact(&self, now: Instant, member: Member) -> Option<Duration> {
         self.peers.silence(now, member)
     }
 

@@ -152,7 +152,8 @@ struct AcceptedProposal {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Advertisement {
     /// The [`nodes_digest`] of the node's configuration.
-    pub configured: u32,
+    #[cfg_attr(feature = "serde", serde(alias = "configured"))]
+    pub configured_digest: u32,
     /// Whether the node's last attempt to store the list has failed.
     pub storage_failed: bool,
     /// When the node's cluster was founded, in the unit of incarnations; 0 if its list has no identity.
@@ -224,7 +225,7 @@ impl Membership {
     ) -> Option<Leases> {
         let me = self.list.find(self.me)?;
         let voters = self.list.voters().collect();
-        let config = Config { me, voters, timing, life: incarnation, pairs: true, plants };
+        let config = Config { me, voters, timing, incarnation, two_node_rule: true, plants };
 
         let mut leases = Leases::new(config, now);
         self.constrain(now, &mut leases);
@@ -257,7 +258,7 @@ impl Membership {
         );
         assert!(!self.is_pair || self.list.voters().count() == 2, "a pair has two voters");
         if let Some(accepted) = &self.accepted {
-            assert_eq!(accepted.list.made, self.promised, "the accepted proposal is the latest");
+            assert_eq!(accepted.list.version, self.promised, "the accepted proposal is the latest");
         }
     }
 
@@ -295,7 +296,7 @@ impl Membership {
     #[must_use]
     pub fn advertisement(&self) -> Advertisement {
         Advertisement {
-            configured: self.configured_digest,
+            configured_digest: self.configured_digest,
             storage_failed: self.storage.has_failed(),
             founded: self.founded(),
             silent: false,
@@ -329,7 +330,7 @@ impl Membership {
     /// per configuration, after a grace period.
     pub fn take_mismatch(&mut self, now: Instant) -> Option<IpAddr> {
         let is_in_grace = now.since(self.configured_at) < MISMATCH_GRACE;
-        if self.mismatch_reported || is_in_grace || self.list.matches(&self.configured) {
+        if self.mismatch_reported || is_in_grace || self.list.has_staying_nodes(&self.configured) {
             return None;
         }
 
@@ -433,7 +434,7 @@ impl Membership {
         let Message::Heartbeat { report, term, number, .. } = &envelope.message else { return };
         let sender = Peer {
             received_at: now,
-            sequence: Sequence { incarnation: report.life, number: *number },
+            sequence: Sequence { incarnation: report.incarnation, number: *number },
             list_name: envelope.voters,
             leased: report.leased,
             generation: term.number >> GENERATION_SHIFT,
@@ -475,7 +476,7 @@ impl Membership {
         }
     }
 
-    /// Handles [`Message::Nodes`] and [`Message::Kept`], and returns false for all other messages.
+    /// Handles [`Message::NodeList`] and [`Message::ListStored`], and returns false for all other messages.
     #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are for the leases")]
     fn handle_list_message(
         &mut self,
@@ -489,19 +490,19 @@ impl Membership {
         let uses_same_list = envelope.voters == self.name;
 
         match &envelope.message {
-            Message::Nodes { list: committed, in_use: true } => {
+            Message::NodeList { list: committed, is_committed: true } => {
                 if let Some(adoption) = self.adoption(now, from, committed, leases) {
                     self.activate(now, NodeList::clone(committed), adoption, leases, out);
                 } else {
                     self.handle_refused_list(now, from, committed, leases, out);
                 }
             }
-            Message::Nodes { list: proposed, in_use: false } => {
+            Message::NodeList { list: proposed, is_committed: false } => {
                 if uses_same_list && self.list.find(from).is_some() {
                     self.accept(now, from, proposed, leases, out);
                 }
             }
-            Message::Kept { made: version } => {
+            Message::ListStored { version } => {
                 if uses_same_list && let Some(proposal) = &mut self.proposal {
                     proposal.record_acknowledgement(from, *version);
                     self.hasten_pair();
@@ -522,8 +523,8 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) {
         // The promised version itself passes, because the leader repeats a proposal until it is acknowledged.
-        let version = proposed.made;
-        let is_outdated = version <= self.list.made || version < self.promised;
+        let version = proposed.version;
+        let is_outdated = version <= self.list.version || version < self.promised;
         if self.is_removed() || leases.voters.is_abstaining() || is_outdated {
             return;
         }
@@ -557,7 +558,7 @@ impl Membership {
         }
 
         if proposer != self.me {
-            out.push(Effect::Tell(proposer, Message::Kept { made: self.promised }));
+            out.push(Effect::SendToAddress(proposer, Message::ListStored { version: self.promised }));
         } else if let Some(proposal) = &mut self.proposal {
             proposal.record_acknowledgement(self.me, self.promised);
         }
@@ -582,7 +583,7 @@ impl Membership {
         if is_first_time {
             // A removed node sends the list that removed it, because it may be the only node left that knows that list.
             let list = Box::new(self.latest().clone());
-            out.push(Effect::Tell(to, Message::Nodes { list, in_use: true }));
+            out.push(Effect::SendToAddress(to, Message::NodeList { list, is_committed: true }));
         }
     }
 
@@ -605,7 +606,7 @@ impl Membership {
 
     /// The later of the list's version and the promised one.
     fn latest_version(&self) -> ListVersion {
-        self.list.made.max(self.promised)
+        self.list.version.max(self.promised)
     }
 
     /// When this node's cluster was founded, as in [`Advertisement::founded`].

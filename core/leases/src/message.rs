@@ -43,7 +43,8 @@ pub struct Term {
     /// The candidate or leader.
     pub leader: Member,
     /// The incarnation of the candidate or leader.
-    pub life: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "life"))]
+    pub incarnation: u64,
 }
 
 /// A node's report of its own state, carried by heartbeats and votes.
@@ -51,9 +52,11 @@ pub struct Term {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Report {
     /// The node's incarnation.
-    pub life: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "life"))]
+    pub incarnation: u64,
     /// The number of the last assignment that the node has accepted.
-    pub order: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "order"))]
+    pub assignment: u64,
     /// Whether the node holds a lease.
     pub leased: bool,
     /// The nodes from which it has recently received a message.
@@ -61,7 +64,8 @@ pub struct Report {
     /// The nodes to which it has an unexpired grant, which implies a link that works both ways.
     pub reaches: Members,
     /// The flags of [`Leases::set_flags`](super::Leases::set_flags), which the protocol only carries.
-    pub word: u64,
+    #[cfg_attr(feature = "serde", serde(alias = "word"))]
+    pub flags: u64,
     /// [`Lists::digest`] of `lists`.
     pub digest: u64,
     /// The node's address lists, or `None` if the receiver already knows them by their digest.
@@ -107,47 +111,59 @@ pub enum Message {
         /// Increases with each heartbeat.
         number: u64,
         /// The requested length of the grant: the sender's lease, plus the time by which its fence may be late.
-        asks: Duration,
+        #[cfg_attr(feature = "serde", serde(alias = "asks"))]
+        requested: Duration,
         /// The sender's latest term.
         term: Term,
         /// The sender's report.
         report: Report,
         /// If the sender leads that term, the nodes that it excludes: nobody may grant to them.
-        shuns: Members,
+        #[cfg_attr(feature = "serde", serde(alias = "shuns"))]
+        excluded: Members,
     },
     /// The reply to a heartbeat: a grant or a denial. The sender of a grant will not confirm the expiry of the requester's
     /// lease until the requested time has passed.
-    Answer {
+    #[cfg_attr(feature = "serde", serde(alias = "Answer"))]
+    Grant {
         /// The number of the granted heartbeat; 0 is a denial.
         number: u64,
         /// The requester's incarnation.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "life"))]
+        incarnation: u64,
         /// The sender's latest term.
         term: Term,
         /// The digest of the requester's lists as known to the sender.
-        knows: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "knows"))]
+        known_digest: u64,
     },
     /// Tells the receiver that its incarnation was revoked, so that it releases all addresses.
-    Over {
+    #[cfg_attr(feature = "serde", serde(alias = "Over"))]
+    Revoked {
         /// The revoked incarnation.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "life"))]
+        incarnation: u64,
     },
     /// An expiry query: the leader asks whether the receiver's grant to a node has expired.
-    HasEnded {
+    #[cfg_attr(feature = "serde", serde(alias = "HasEnded"))]
+    ExpiryQuery {
         /// The node in question.
-        of: Member,
+        #[cfg_attr(feature = "serde", serde(alias = "of"))]
+        node: Member,
         /// The query's number, repeated in the confirmation.
         number: u64,
         /// The leader's term.
         term: Term,
         /// How long the confirmation must stay valid. It grows when confirmations arrive too late.
-        lasts: Duration,
+        #[cfg_attr(feature = "serde", serde(alias = "lasts"))]
+        validity: Duration,
     },
     /// An expiry confirmation: the sender's grant to the node has expired. The sender gives that node no new grant while the
     /// confirmation is valid, so the leader can add up confirmations that were sent at different times.
-    Ended {
+    #[cfg_attr(feature = "serde", serde(alias = "Ended"))]
+    ExpiryConfirmation {
         /// The node in question.
-        of: Member,
+        #[cfg_attr(feature = "serde", serde(alias = "of"))]
+        node: Member,
         /// The query's number.
         number: u64,
         /// The query's term.
@@ -158,7 +174,8 @@ pub enum Message {
         /// The term that the sender campaigns for.
         term: Term,
         /// True for a vote, false for a pre-vote.
-        real: bool,
+        #[cfg_attr(feature = "serde", serde(alias = "real"))]
+        is_binding: bool,
         /// How many other nodes the candidate reaches.
         reaches: u32,
     },
@@ -167,7 +184,8 @@ pub enum Message {
         /// The term of the request.
         term: Term,
         /// True for a vote, false for a pre-vote.
-        real: bool,
+        #[cfg_attr(feature = "serde", serde(alias = "real"))]
+        is_binding: bool,
         /// The voter's report.
         report: Report,
     },
@@ -180,11 +198,14 @@ pub enum Message {
     },
     /// Announces a revocation: a majority has confirmed that this incarnation's lease expired. With the zero term it
     /// is a [death notice](super::Leases::death_notice).
-    Gone {
+    #[cfg_attr(feature = "serde", serde(alias = "Gone"))]
+    Revocation {
         /// The revoked node.
-        of: Member,
+        #[cfg_attr(feature = "serde", serde(alias = "of"))]
+        node: Member,
         /// The revoked incarnation.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "life"))]
+        incarnation: u64,
         /// The leader's term.
         term: Term,
     },
@@ -194,30 +215,37 @@ pub enum Message {
         by_sender: bool,
     },
     /// An assignment: the complete set of addresses that the receiver may hold.
-    Order {
+    #[cfg_attr(feature = "serde", serde(alias = "Order"))]
+    Assignment {
         /// The leader's term.
         term: Term,
         /// The receiver's incarnation.
-        life: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "life"))]
+        incarnation: u64,
         /// The receiver's last heartbeat that the leader has granted. If that predates the receiver's lease, the
         /// assignment is void.
-        answers: u64,
+        #[cfg_attr(feature = "serde", serde(alias = "answers"))]
+        granted_heartbeat: u64,
         /// Increases with each assignment.
         number: u64,
         /// The assigned addresses.
         addresses: Addresses,
     },
-    /// Carries a node list. This and [`Message::Kept`] are accepted whichever list the envelope names.
-    Nodes {
+    /// Carries a node list. This and [`Message::ListStored`] are accepted whichever list the envelope names.
+    #[cfg_attr(feature = "serde", serde(alias = "Nodes"))]
+    NodeList {
         /// The list.
         list: Box<NodeList>,
         /// True if the list is committed; false if it is proposed and the sender wants an acknowledgement.
-        in_use: bool,
+        #[cfg_attr(feature = "serde", serde(alias = "in_use"))]
+        is_committed: bool,
     },
     /// Acknowledges that a proposed list is stored durably.
-    Kept {
+    #[cfg_attr(feature = "serde", serde(alias = "Kept"))]
+    ListStored {
         /// The list's version.
-        made: ListVersion,
+        #[cfg_attr(feature = "serde", serde(alias = "made"))]
+        version: ListVersion,
     },
 }
 
@@ -254,11 +282,11 @@ impl Message {
     /// suffices for a receiver that has acknowledged the digest.
     #[must_use]
     pub fn without_lists(&self) -> Option<(u64, Self)> {
-        if let &Self::Heartbeat { number, asks, term, ref report, shuns } = self
+        if let &Self::Heartbeat { number, requested: asks, term, ref report, excluded: shuns } = self
             && report.lists.is_some()
         {
             let report = Report { lists: None, ..*report };
-            Some((report.digest, Self::Heartbeat { number, asks, term, report, shuns }))
+            Some((report.digest, Self::Heartbeat { number, requested: asks, term, report, excluded: shuns }))
         } else {
             None
         }
@@ -296,25 +324,25 @@ impl Message {
 // wire. A field is encoded by the codec after its colon, or else by the usual codec of its type.
 variants! {
     struct Version2 for Message by "kind";
-    1 => Heartbeat { number, asks: MICROS, term, shuns: MEMBERS, report: REPORT };
-    2 => Answer { number, life, term, knows };
-    3 => Over { life };
-    4 => HasEnded { of, number, term, lasts: MICROS };
-    5 => Ended { of, number, term };
-    6 => Candidate { real: FLAG, reaches, term };
-    7 => Vote { real: FLAG, term, report: REPORT };
+    1 => Heartbeat { number, requested: MICROS, term, excluded: MEMBERS, report: REPORT };
+    2 => Grant { number, incarnation, term, known_digest };
+    3 => Revoked { incarnation };
+    4 => ExpiryQuery { node, number, term, validity: MICROS };
+    5 => ExpiryConfirmation { node, number, term };
+    6 => Candidate { is_binding: FLAG, reaches, term };
+    7 => Vote { is_binding: FLAG, term, report: REPORT };
     8 => Resigned { successor: MEMBER_OR_NONE, term };
-    9 => Order { term, life, answers, number, addresses: By(put_addresses, take_addresses) };
-    10 => Gone { of, life, term };
+    9 => Assignment { term, incarnation, granted_heartbeat, number, addresses: By(put_addresses, take_addresses) };
+    10 => Revocation { node, incarnation, term };
     11 => ServedElsewhere { by_sender: FLAG };
-    12 => Nodes { in_use: FLAG, list };
-    13 => Kept { made };
+    12 => NodeList { is_committed: FLAG, list };
+    13 => ListStored { version };
 }
 
-// The usual codecs of these types write the listed fields in this order.
+// The usual codecs node these types write the listed fields in this order.
 layouts! {
     Member { 0 }
-    Term { number, leader, life }
+    Term { number, leader, incarnation }
     ListVersion { number, term }
 }
 
@@ -357,8 +385,7 @@ fn take_members(reader: &mut Reader<'_>) -> Result<Members, DecodeError> {
 }
 
 fn put_report(out: &mut Writer<'_>, report: &Report) {
-    let Report { life: incarnation, order: assignment, leased, hears, reaches, word: flags, digest, lists } =
-        report;
+    let Report { incarnation, assignment, leased, hears, reaches, flags, digest, lists } = report;
     out.u64_le(*incarnation);
     out.u64_le(*assignment);
     out.u32_le(u32::from(*leased));
@@ -379,12 +406,12 @@ fn put_report(out: &mut Writer<'_>, report: &Report) {
 
 fn take_report(reader: &mut Reader<'_>) -> Result<Report, DecodeError> {
     let mut report = Report {
-        life: reader.u64_le()?,
-        order: reader.u64_le()?,
+        incarnation: reader.u64_le()?,
+        assignment: reader.u64_le()?,
         leased: reader.u32_le()? != 0,
         hears: MEMBERS.take(reader)?,
         reaches: MEMBERS.take(reader)?,
-        word: reader.u64_le()?,
+        flags: reader.u64_le()?,
         digest: reader.u64_le()?,
         lists: None,
     };

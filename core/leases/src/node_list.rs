@@ -74,7 +74,8 @@ pub struct Entry {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeList {
     /// The list's version.
-    pub made: ListVersion,
+    #[cfg_attr(feature = "serde", serde(alias = "made"))]
+    pub version: ListVersion,
     nodes: SortedMap<Member, Entry>,
     /// The cluster's identity; none in an initial list, and in one that was stored in [format 1](crate::node_list_file).
     #[cfg_attr(feature = "serde", serde(default))]
@@ -167,7 +168,7 @@ impl NodeList {
 
     /// Whether the nodes that are not leaving are exactly `nodes`.
     #[must_use]
-    pub fn matches(&self, nodes: &[IpAddr]) -> bool {
+    pub fn has_staying_nodes(&self, nodes: &[IpAddr]) -> bool {
         self.staying_addresses().count() == nodes.len()
             && self.staying_addresses().all(|address| nodes.contains(&address))
     }
@@ -178,7 +179,7 @@ impl NodeList {
     }
 
     /// Whether the voters are exactly `nodes`, and those are two. The two-node rule need not apply to them.
-    pub(super) fn is_pair_of(&self, nodes: &[IpAddr]) -> bool {
+    pub(super) fn has_two_voters(&self, nodes: &[IpAddr]) -> bool {
         nodes.len() == 2 && self.has_voters(nodes)
     }
 
@@ -207,7 +208,7 @@ impl NodeList {
     #[must_use]
     #[inline]
     pub fn is_committed(&self) -> bool {
-        self.made != ListVersion::default()
+        self.version != ListVersion::default()
     }
 
     /// Whether both lists have an identity, and the same one.
@@ -230,7 +231,8 @@ impl NodeList {
     /// Makes this list the first of a new cluster, unless it has an identity. Its version and nodes must be final.
     pub(super) fn ensure_identity(&mut self) {
         if self.identity.is_none() {
-            self.identity = Some(Identity { founded: self.made.term.life, first_list: self.name() });
+            self.identity =
+                Some(Identity { founded: self.version.term.incarnation, first_list: self.name() });
         }
     }
 }
@@ -299,7 +301,7 @@ impl NodeList {
     /// 0 until a quorum is forced, and greater after each force. A list of a later generation has a later version.
     #[must_use]
     pub const fn generation(&self) -> u64 {
-        self.made.term.number >> GENERATION_SHIFT
+        self.version.term.number >> GENERATION_SHIFT
     }
 
     /// Whether a quorum was forced, and a node that lost its vote then is still listed without one.
@@ -398,8 +400,8 @@ impl Wire for NodeList {
 
 impl NodeList {
     fn encode_version_and_nodes(&self, out: &mut Writer<'_>) {
-        self.made.term.encode(out);
-        out.all_u32_le([self.made.number, self.nodes.len() as u32]);
+        self.version.term.encode(out);
+        out.all_u32_le([self.version.number, self.nodes.len() as u32]);
 
         for (member, entry) in &self.nodes {
             out.u32_le(member.0);
@@ -411,7 +413,7 @@ impl NodeList {
         let version = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
         let count = decode_node_count(from, "nodes")?;
 
-        let mut list = Self { made: version, ..Self::default() };
+        let mut list = Self { version, ..Self::default() };
         for _ in 0..count {
             let member = Member(from.u32_le()?);
             let entry = Entry::decode(from)?;
@@ -523,7 +525,7 @@ mod tests {
 
         let list = NodeList::from_config(&configured);
 
-        assert!(list.matches(&configured));
+        assert!(list.has_staying_nodes(&configured));
         assert_eq!(list.voters().count(), 5);
     }
 
@@ -592,7 +594,7 @@ mod tests {
             two_node_rule in any::<Option<bool>>(),
         ) {
             let mut list = NodeList { identity, ..NodeList::default() };
-            list.made.number = 7;
+            list.version.number = 7;
             for (number, entry) in nodes {
                 list.add(Member(number), entry);
             }

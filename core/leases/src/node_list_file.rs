@@ -53,7 +53,7 @@ pub fn write(list: &NodeList) -> String {
 
 /// The header without its checksum.
 fn format_fields(list: &NodeList) -> String {
-    let mut fields = format!("made {}", format_version(list.made));
+    let mut fields = format!("made {}", format_version(list.version));
     if let Some(Identity { founded, first_list }) = list.identity {
         fields += &format!(" cluster {founded} {first_list}");
     }
@@ -74,7 +74,7 @@ fn format_fields(list: &NodeList) -> String {
 
 fn format_version(version: ListVersion) -> String {
     let term = version.term;
-    format!("{} {} {} {}", term.number, term.leader.0, term.life, version.number)
+    format!("{} {} {} {}", term.number, term.leader.0, term.incarnation, version.number)
 }
 
 fn format_row(member: Member, entry: &Entry) -> String {
@@ -219,7 +219,7 @@ fn parse_fields(words: &mut Words<'_>) -> Option<NodeList> {
         return None;
     }
     let mut list = NodeList::default();
-    list.made = parse_version(words)?;
+    list.version = parse_version(words)?;
 
     if take_keyword(words, "cluster") {
         list.identity = Some(Identity { founded: parse_word(words)?, first_list: parse_word(words)? });
@@ -244,7 +244,7 @@ fn parse_version(words: &mut Words<'_>) -> Option<ListVersion> {
     let number = parse_word(words)?;
     let leader = Member(parse_word(words)?);
     let incarnation = parse_word(words)?;
-    let term = Term { number, leader, life: incarnation };
+    let term = Term { number, leader, incarnation };
     Some(ListVersion { term, number: parse_word(words)? })
 }
 

@@ -90,9 +90,9 @@ impl Leases {
             return;
         }
 
-        let incarnation = report.life;
+        let incarnation = report.incarnation;
         if let Some(previous) = self.report_of(partner)
-            && previous.life == incarnation
+            && previous.incarnation == incarnation
         {
             // Only when the conflict is first noticed is the stored report one from before the partition.
             if self.pair.senior.is_empty() {
@@ -114,7 +114,7 @@ impl Leases {
         }
 
         // The partner was first if this node does not have the address, or did not when the partner first claimed it.
-        let incarnation = report.life;
+        let incarnation = report.incarnation;
         let held = report.lists().holds.iter().copied();
         let addresses = held
             .filter(|address| {
@@ -127,7 +127,12 @@ impl Leases {
     /// Whether a later heartbeat of the partner has a running grant. `heartbeat` is an incarnation and a heartbeat's number.
     ///
     /// A stream delivers what was sent during a partition long after datagrams have begun to pass again.
-    pub(super) fn is_overtaken(&self, now: Instant, partner: Member, heartbeat: (u64, u64)) -> bool {
+    pub(super) fn is_heartbeat_overtaken(
+        &self,
+        now: Instant,
+        partner: Member,
+        heartbeat: (u64, u64),
+    ) -> bool {
         let latest_granted = (self.grants.incarnation(partner), self.grants.number(partner));
         self.grants.is_active(now, partner) && heartbeat < latest_granted
     }
@@ -174,7 +179,7 @@ impl Leases {
 
     /// On the leader: discards a placement that was made without the partner's report, which has just arrived. That
     /// placement would take the partner's addresses from it. `is_first` says that this is its first report in this term.
-    pub(super) fn partner_reported(&mut self, partner: Member, is_first: bool) {
+    pub(super) fn on_partner_report(&mut self, partner: Member, is_first: bool) {
         let Some(leader) = self.election.as_leader_mut() else { return };
 
         // A report from before this term does not count, because it may have waited in a queue during a stall.
@@ -220,8 +225,8 @@ mod tests {
             me,
             voters: [ME, PARTNER].into(),
             timing: Timing::for_failover(Timing::FAILOVER_MIN),
-            life: 1,
-            pairs: true,
+            incarnation: 1,
+            two_node_rule: true,
             plants: Plants::default(),
         };
         Leases::new(config, Instant::START)
@@ -233,13 +238,13 @@ mod tests {
         let report = Report { hears: Members::from_iter([ME]), ..node(PARTNER).report(now) };
         let heartbeat = Message::Heartbeat {
             number,
-            asks: requested,
+            requested,
             term: leases.term(),
             report,
-            shuns: Members::default(),
+            excluded: Members::default(),
         };
 
-        leases.handle(now, Input::Heard(PARTNER, heartbeat), &mut Vec::new());
+        leases.handle(now, Input::Received(PARTNER, heartbeat), &mut Vec::new());
         leases.peer_timeout()
     }
 

@@ -196,13 +196,13 @@ impl Peers {
 
         for report in self.reports.values_mut() {
             // In a stored report it only matters whether the peer has accepted any assignment.
-            report.order = report.order.min(1);
+            report.assignment = report.assignment.min(1);
         }
     }
 
     pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
         for (member, report) in &mut self.reports {
-            report.life = map(Count::Life(*member), report.life);
+            report.incarnation = map(Count::Incarnation(*member), report.incarnation);
         }
     }
 }

@@ -19,11 +19,11 @@ use super::{Leases, Member};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Count {
     /// A node's incarnations.
-    Life(Member),
+    Incarnation(Member),
     /// The numbers of a node's heartbeats, in the incarnation that the second field names.
     Heartbeat(Member, u64),
     /// The numbers that a node gives to its assignments and expiry queries as the leader.
-    Order(Member),
+    Assignment(Member),
     /// Term numbers. A node increments the last term that it knows, which may not be the latest, so small differences
     /// must be preserved.
     Term,
@@ -119,8 +119,8 @@ impl Leases {
         let own_heartbeats = Count::Heartbeat(me, self.incarnation);
         self.heartbeats.renumber(own_heartbeats, map);
         self.lease.renumber(own_heartbeats, map);
-        self.sequence = map(Count::Order(me), self.sequence);
-        self.incarnation = map(Count::Life(me), self.incarnation);
+        self.sequence = map(Count::Assignment(me), self.sequence);
+        self.incarnation = map(Count::Incarnation(me), self.incarnation);
 
         self.holdings.renumber(self.term().leader, map);
         self.election.renumber(me, map);
@@ -136,18 +136,18 @@ impl Message {
         // Here too, each heartbeat's number is replaced before the incarnation that it belongs to.
         match self {
             Self::Heartbeat { number, term, report, .. } => {
-                *number = map(Count::Heartbeat(from, report.life), *number);
+                *number = map(Count::Heartbeat(from, report.incarnation), *number);
                 report.renumber(from, term.leader, map);
                 term.renumber(map);
             }
-            Self::Answer { number, life: incarnation, term, .. } => {
+            Self::Grant { number, incarnation, term, .. } => {
                 *number = map(Count::Heartbeat(to, *incarnation), *number);
-                *incarnation = map(Count::Life(to), *incarnation);
+                *incarnation = map(Count::Incarnation(to), *incarnation);
                 term.renumber(map);
             }
-            Self::Over { life: incarnation } => *incarnation = map(Count::Life(to), *incarnation),
-            Self::HasEnded { number, term, .. } | Self::Ended { number, term, .. } => {
-                *number = map(Count::Order(term.leader), *number);
+            Self::Revoked { incarnation } => *incarnation = map(Count::Incarnation(to), *incarnation),
+            Self::ExpiryQuery { number, term, .. } | Self::ExpiryConfirmation { number, term, .. } => {
+                *number = map(Count::Assignment(term.leader), *number);
                 term.renumber(map);
             }
             Self::Candidate { term, .. } | Self::Resigned { term, .. } => term.renumber(map),
@@ -155,17 +155,17 @@ impl Message {
                 report.renumber(from, term.leader, map);
                 term.renumber(map);
             }
-            Self::Gone { of: node, life: incarnation, term } => {
-                *incarnation = map(Count::Life(*node), *incarnation);
+            Self::Revocation { node, incarnation, term } => {
+                *incarnation = map(Count::Incarnation(*node), *incarnation);
                 term.renumber(map);
             }
-            Self::Kept { made: version } => version.term.renumber(map),
-            Self::Nodes { list, .. } => list.made.term.renumber(map),
+            Self::ListStored { version } => version.term.renumber(map),
+            Self::NodeList { list, .. } => list.version.term.renumber(map),
             Self::ServedElsewhere { .. } => {}
-            Self::Order { term, life: incarnation, answers: granted_heartbeat, number, .. } => {
+            Self::Assignment { term, incarnation, granted_heartbeat, number, .. } => {
                 *granted_heartbeat = map(Count::Heartbeat(to, *incarnation), *granted_heartbeat);
-                *incarnation = map(Count::Life(to), *incarnation);
-                *number = map(Count::Order(term.leader), *number);
+                *incarnation = map(Count::Incarnation(to), *incarnation);
+                *number = map(Count::Assignment(term.leader), *number);
                 term.renumber(map);
             }
         }
@@ -176,14 +176,14 @@ impl Term {
     /// Replaces the term's number and its leader's incarnation.
     pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
         self.number = map(Count::Term, self.number);
-        self.life = map(Count::Life(self.leader), self.life);
+        self.incarnation = map(Count::Incarnation(self.leader), self.incarnation);
     }
 }
 
 impl Report {
     /// Replaces the counters in the report that `from` sent while `leader` led.
     pub(super) fn renumber(&mut self, from: Member, leader: Member, map: &mut Renumber<'_>) {
-        self.life = map(Count::Life(from), self.life);
-        self.order = map(Count::Order(leader), self.order);
+        self.incarnation = map(Count::Incarnation(from), self.incarnation);
+        self.assignment = map(Count::Assignment(leader), self.assignment);
     }
 }

@@ -105,7 +105,8 @@ pub struct Timing {
     /// How long after the lease's end an address may still answer.
     pub fence: Duration,
     /// How much the longest grant is extended, because releasing all addresses of a large cluster takes longer.
-    pub many: Duration,
+    #[cfg_attr(feature = "serde", serde(alias = "many"))]
+    pub release_allowance: Duration,
 }
 
 impl Timing {
@@ -115,7 +116,7 @@ impl Timing {
         retry: Duration::from_millis(15),
         lease: Duration::from_millis(380),
         fence: Duration::from_millis(200),
-        many: Duration::ZERO,
+        release_allowance: Duration::ZERO,
     };
     /// For quiet hosts on a local network: survives stalls of 150 ms.
     pub const FAST: Self = Self {
@@ -123,7 +124,7 @@ impl Timing {
         retry: Duration::from_millis(15),
         lease: Duration::from_millis(220),
         fence: Duration::from_millis(80),
-        many: Duration::ZERO,
+        release_allowance: Duration::ZERO,
     };
 
     /// The shortest time for [`for_failover`](Self::for_failover).
@@ -157,7 +158,7 @@ impl Timing {
             retry: Duration(retry),
             lease: Duration(lease),
             fence,
-            many: Duration::ZERO,
+            release_allowance: Duration::ZERO,
         }
     }
 
@@ -188,7 +189,7 @@ impl Timing {
         // The usual limit covers the normal fence time already.
         let release_time = RELEASE_TIME.times(count as u64);
         let excess = Duration(release_time.0.saturating_sub(Self::NORMAL.fence.0));
-        Self { many: self.many.max(excess), ..self }
+        Self { release_allowance: self.release_allowance.max(excess), ..self }
     }
 
     /// Whether the kernel removes addresses if no process does.
@@ -202,7 +203,7 @@ impl Timing {
     #[must_use]
     pub fn longest(&self) -> Duration {
         let kernel_fence_time = if self.has_kernel_fence() { KERNEL_FENCE } else { Duration::ZERO };
-        LONGEST + self.many + kernel_fence_time
+        LONGEST + self.release_allowance + kernel_fence_time
     }
 
     /// The grant length that this node requests: its lease plus its fence time.

@@ -68,11 +68,8 @@ fn redis_has_gossip() {
 #[test]
 fn a_long_assignment_is_shortened_and_a_truncated_one_has_only_a_size() {
     let (addresses, mut bytes) = ((1..=9).map(|last| [10, 1, 0, last].into()).collect(), Vec::new());
-    Message::Order { term: Term::default(), life: 1, answers: 1, number: 1, addresses }.encode(
-        Member(0),
-        0,
-        &mut bytes,
-    );
+    Message::Assignment { term: Term::default(), incarnation: 1, granted_heartbeat: 1, number: 1, addresses }
+        .encode(Member(0), 0, &mut bytes);
     finish_datagram(&mut bytes, &[]);
     assert_eq!(message(&bytes), "assign 10.1.0.1, 10.1.0.2, 10.1.0.3, 10.1.0.4 and 5 more");
     for length in 5..bytes.len() {

@@ -30,7 +30,7 @@ pub(crate) fn datagram(bytes: &[u8]) {
         assert!(lists.coming.iter().all(|address| lists.holds.contains(address)));
     }
 
-    if let Message::Nodes { list, .. } = &received.message {
+    if let Message::NodeList { list, .. } = &received.message {
         is_consistent(list);
         assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(&**list), "it cannot be stored");
     }
@@ -54,15 +54,15 @@ pub(crate) fn node_list_file(file: &[u8]) {
 /// The list is the same after it is stored and after it is sent.
 pub(crate) fn survives_disk_and_network(list: &NodeList) {
     assert_eq!(node_list::parse(&node_list::write(list)).as_ref(), Ok(list));
-    let message = Message::Nodes { list: Box::new(list.clone()), in_use: true };
+    let message = Message::NodeList { list: Box::new(list.clone()), is_committed: true };
     let sent = Envelope { from: Member(0), voters: list.name(), message };
     // A file has to open whatever its length; a datagram has a limit.
     let fits = list.iter().count() <= NODES_MAX;
     // What a node has promised is stored with its list, but not sent.
     let received = Message::decode(&encode(&sent)).ok();
     assert_eq!(received.as_ref().map(encode), fits.then(|| encode(&sent)));
-    if let Some(Envelope { message: Message::Nodes { list: received, .. }, .. }) = received {
-        assert!(received.made == list.made && received.iter().eq(list.iter()));
+    if let Some(Envelope { message: Message::NodeList { list: received, .. }, .. }) = received {
+        assert!(received.version == list.version && received.iter().eq(list.iter()));
     }
 }
 

@@ -42,7 +42,7 @@ impl World {
 
     /// As the machine hears what other nodes say.
     pub(super) fn hear_agreeing(&mut self, node: usize, from: usize, message: Message, name: u64) {
-        let is_all = matches!(message, Message::Nodes { .. } | Message::Kept { .. });
+        let is_all = matches!(message, Message::NodeList { .. } | Message::ListStored { .. });
         let (sender, sender_now) = (&self.nodes[from], Instant(self.clock(from)));
         let Some(mut says) = sender.agrees.part.as_ref().map(Membership::advertisement) else { return };
         says.silent = sender
@@ -57,7 +57,7 @@ impl World {
         let member = members.list().find(host(from));
         match member.filter(|_| members.list().name() == name) {
             _ if is_all => {}
-            Some(member) => self.give(node, Input::Heard(member, message)),
+            Some(member) => self.give(node, Input::Received(member, message)),
             None => {
                 let (now, mut effects) = (Instant(self.clock(node)), Vec::new());
                 let first = members.prevails_over(now, host(from), name);
@@ -80,9 +80,9 @@ impl World {
         else {
             return;
         };
-        let (mut effects, before) = (Vec::new(), members.list().made);
+        let (mut effects, before) = (Vec::new(), members.list().version);
         act(now, members, part, &mut effects);
-        if members.list().made != before {
+        if members.list().version != before {
             members.check();
             let list = members.list().clone();
             self.say(|| format!("n{node} goes by {}", write(&list).trim_end().replace('\n', ", ")));

@@ -21,7 +21,7 @@ fn number(rng: &mut Rng) -> u64 {
 }
 
 fn term(rng: &mut Rng) -> Term {
-    Term { number: number(rng), leader: Member(rng.below(5) as u32), life: number(rng) }
+    Term { number: number(rng), leader: Member(rng.below(5) as u32), incarnation: number(rng) }
 }
 
 fn some(rng: &mut Rng) -> Addresses {
@@ -45,12 +45,12 @@ fn report(rng: &mut Rng) -> Report {
         ..Lists::default()
     };
     Report {
-        life,
-        order,
+        incarnation: life,
+        assignment: order,
         leased: rng.below(4) > 0,
         hears: members(rng),
         reaches: members(rng),
-        word: number(rng),
+        flags: number(rng),
         digest: if rng.below(8) == 0 { number(rng) } else { lists.digest() },
         lists: (rng.below(4) > 0).then(|| Arc::new(lists)),
     }
@@ -61,27 +61,37 @@ fn message(rng: &mut Rng) -> Message {
     match rng.below(11) {
         0 => {
             let (number, life) = (number(rng), number(rng));
-            Message::Answer { number, life, term: term(rng), knows: rng.below(3) }
+            Message::Grant { number, incarnation: life, term: term(rng), known_digest: rng.below(3) }
         }
-        1 => Message::Over { life: number(rng) },
+        1 => Message::Revoked { incarnation: number(rng) },
         2 => {
             let (number, term, lasts) = (number(rng), term(rng), Duration(number(rng)));
-            Message::HasEnded { of, number, term, lasts }
+            Message::ExpiryQuery { node: of, number, term, validity: lasts }
         }
-        3 => Message::Ended { of, number: number(rng), term: term(rng) },
-        4 => Message::Candidate { term: term(rng), real: rng.below(2) == 0, reaches: rng.below(4) as u32 },
-        5 => Message::Vote { term: term(rng), real: rng.below(2) == 0, report: report(rng) },
+        3 => Message::ExpiryConfirmation { node: of, number: number(rng), term: term(rng) },
+        4 => Message::Candidate {
+            term: term(rng),
+            is_binding: rng.below(2) == 0,
+            reaches: rng.below(4) as u32,
+        },
+        5 => Message::Vote { term: term(rng), is_binding: rng.below(2) == 0, report: report(rng) },
         6 => Message::Resigned { term: term(rng), successor: (rng.below(2) == 0).then_some(of) },
-        7 => Message::Gone { of, life: number(rng), term: term(rng) },
+        7 => Message::Revocation { node: of, incarnation: number(rng), term: term(rng) },
         8 => Message::ServedElsewhere { by_sender: rng.below(2) == 0 },
         9 => {
             let (life, answers, number) = (number(rng), number(rng), number(rng));
-            Message::Order { term: term(rng), life, answers, number, addresses: some(rng) }
+            Message::Assignment {
+                term: term(rng),
+                incarnation: life,
+                granted_heartbeat: answers,
+                number,
+                addresses: some(rng),
+            }
         }
         _ => {
             let asks = Duration(number(rng));
             let (number, term) = (number(rng), term(rng));
-            Message::Heartbeat { number, asks, term, report: report(rng), shuns: members(rng) }
+            Message::Heartbeat { number, requested: asks, term, report: report(rng), excluded: members(rng) }
         }
     }
 }
@@ -89,11 +99,11 @@ fn message(rng: &mut Rng) -> Message {
 /// What an honest node says to this.
 fn reply(said: &Effect, rng: &mut Rng) -> Option<Message> {
     if let Effect::SendAll(Message::Heartbeat { number, term, report, .. }) = said {
-        let (number, life, term) = (*number, report.life, *term);
-        return Some(Message::Answer { number, life, term, knows: report.digest });
+        let (number, life, term) = (*number, report.incarnation, *term);
+        return Some(Message::Grant { number, incarnation: life, term, known_digest: report.digest });
     }
-    let Effect::SendAll(Message::Candidate { term, real, .. }) = said else { return None };
-    Some(Message::Vote { term: *term, real: *real, report: report(rng) })
+    let Effect::SendAll(Message::Candidate { term, is_binding: real, .. }) = said else { return None };
+    Some(Message::Vote { term: *term, is_binding: *real, report: report(rng) })
 }
 
 #[test]
@@ -106,7 +116,8 @@ fn a_node_takes_whatever_others_say() {
         let mut now = Instant(MS);
         let pairs = seed % 5 == 0;
         let voters = if pairs { voters.into_iter().take(2).collect() } else { voters };
-        let mut node = Leases::new(Config { me, voters, timing, life: 7, pairs, plants }, now);
+        let mut node =
+            Leases::new(Config { me, voters, timing, incarnation: 7, two_node_rule: pairs, plants }, now);
         let offers = addresses().into_iter().collect();
         node.offer(now, &Lists { offers, ..Lists::default() });
         let (mut woken, mut led, mut replies) = (0, false, Vec::new());
@@ -126,7 +137,7 @@ fn a_node_takes_whatever_others_say() {
                 if rng.below(4) == 0 {
                     let _ = node.handle_foreign(now, (Some(from), &said), rng.below(2) == 0, &mut out);
                 } else {
-                    node.handle(now, Input::Heard(from, said), &mut out);
+                    node.handle(now, Input::Received(from, said), &mut out);
                     node.check();
                 }
             }

@@ -34,7 +34,7 @@ fn change(world: &mut World, file: &[usize]) {
 fn goes_by(world: &World, node: usize, file: &[usize]) -> bool {
     let file: Vec<_> = file.iter().copied().map(host).collect();
     let list = world.nodes[node].agrees.part.as_ref().map(Membership::list);
-    list.is_some_and(|list| list.matches(&file) && list.voters().count() == file.len())
+    list.is_some_and(|list| list.has_staying_nodes(&file) && list.voters().count() == file.len())
 }
 
 #[test]

@@ -240,7 +240,7 @@ impl World {
                 let from = Member(from as u32);
                 let Some(part) = &mut self.nodes[node].part else { return };
                 if part.voters() == voters {
-                    self.give(node, Input::Heard(from, *message));
+                    self.give(node, Input::Received(from, *message));
                     return;
                 }
                 let first = (part.voters() > &*voters) != self.shorter_first;
@@ -262,7 +262,7 @@ impl World {
             }
             Event::TakenOff(node, run, address) if self.nodes[node].run == run => {
                 self.host(node, address, false);
-                self.give(node, Input::TakenOff(address));
+                self.give(node, Input::Released(address));
             }
             Event::Arrives(..) | Event::Kept(..) | Event::TakenOff(..) => {}
             Event::Guard(node) => {
@@ -300,7 +300,7 @@ impl World {
             members.start_leases(now, timing, life, plants).expect("a file names its host")
         } else {
             let (me, voters) = (Member(node as u32), self.nodes[node].named.clone());
-            Leases::new(Config { me, voters, timing, life, pairs: false, plants }, now)
+            Leases::new(Config { me, voters, timing, incarnation: life, two_node_rule: false, plants }, now)
         };
         self.nodes[node].run += 1;
         self.nodes[node].paused = false;
@@ -346,7 +346,7 @@ impl World {
         if self.trace
             && !matches!(
                 &input,
-                Input::Wake | Input::Heard(_, Message::Heartbeat { .. } | Message::Answer { .. })
+                Input::Wake | Input::Received(_, Message::Heartbeat { .. } | Message::Grant { .. })
             )
         {
             self.say(|| format!("n{node} gets {input:?}"));
@@ -386,22 +386,22 @@ impl World {
                         self.send(node, to, message);
                     }
                 }
-                Effect::Tell(to, message) => {
+                Effect::SendToAddress(to, message) => {
                     if let Some(to) = (0..self.nodes.len()).find(|at| host(*at) == to) {
                         self.send(node, to, message);
                     }
                 }
-                Effect::Keep(list) => {
+                Effect::StoreList(list) => {
                     let (name, late) = (list.name(), 1 + self.late_by(30 * MS));
                     self.nodes[node].agrees.next = Some(*list);
                     self.at(self.now + late, Event::Kept(node, run, name));
                 }
                 Effect::SendAll(message) => self.send_all(node, &message),
-                Effect::PutOn(address) => {
+                Effect::Acquire(address) => {
                     self.host(node, address, true);
-                    self.give(node, Input::IsOn(address));
+                    self.give(node, Input::Acquired(address));
                 }
-                Effect::TakeOff(address) => {
+                Effect::Release(address) => {
                     let at = self.now + self.late_by(40 * MS);
                     self.at(at, Event::TakenOff(node, run, address));
                 }

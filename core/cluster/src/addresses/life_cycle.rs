@@ -103,7 +103,7 @@ impl Addresses {
 
         // Each new lease blocks what it finds on the host, so the block list remembers the end of the earlier one.
         let has_same_lease = leases.lease_end().is_some() && !self.blocked.contains(&address);
-        let was_admitted = is_admitted || leases.releases(address);
+        let was_admitted = is_admitted || leases.has_yet_to_release(address);
         if was_admitted && has_same_lease && !quorum.is_withdrawn(address) {
             AddressState::Leaving
         } else {

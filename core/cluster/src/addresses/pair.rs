@@ -42,7 +42,8 @@ impl Addresses {
     /// Whether the partner has ever run. If not, another host that answers is the program that this node replaces.
     fn has_had_partner(&self, cx: &Context<'_>, quorum: &Quorum) -> bool {
         let leases = quorum.leases();
-        self.had_stored_list || leases.others().any(|other| leases.silence(cx.now, other).is_some())
+        self.had_stored_list
+            || leases.others().any(|other| leases.time_since_contact(cx.now, other).is_some())
     }
 
     pub(crate) fn follow_provisional(

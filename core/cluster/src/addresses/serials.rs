@@ -299,7 +299,7 @@ impl Serials {
 
     fn follow_partner(&mut self, now: Instant, leases: &Leases, lease: Duration) {
         let has_stalled = now.since(core::mem::replace(&mut self.polled, now)) >= lease;
-        let is_heard = |other| leases.silence(now, other).is_some_and(|silence| silence < lease);
+        let is_heard = |other| leases.time_since_contact(now, other).is_some_and(|silence| silence < lease);
         // Late copies of a dead partner's datagrams do not delay the failover.
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
         if leases.voters().len() > 2 || !is_apart && leases.others().any(is_heard) {

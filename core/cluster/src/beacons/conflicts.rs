@@ -156,7 +156,7 @@ impl Conflicts {
     }
 
     /// Records that a beacon of `sender` lists an address without holding it. Returns whether that ends a conflict.
-    pub(super) fn released(&mut self, address: IpAddr, sender: &Sender) -> bool {
+    pub(super) fn record_release(&mut self, address: IpAddr, sender: &Sender) -> bool {
         let Some(contender) = Contender::find(&mut self.contenders, sender) else { return false };
         contender.addresses.remove(&address).is_some()
     }

@@ -105,7 +105,7 @@ impl DeadPorts {
     }
 
     /// Takes in the tagged fields of a peer's newest heartbeat.
-    pub(crate) fn heartbeat(&mut self, from: IpAddr, fields: &[u8], me: Member) {
+    pub(crate) fn heartbeat_received(&mut self, from: IpAddr, fields: &[u8], me: Member) {
         let Some(losses) = datagram::field(fields, TAG) else {
             self.reports.remove(&from);
             return;
@@ -162,25 +162,25 @@ impl DeadPorts {
 
             if path_works == Some(true) || contact.replied >= Some(pinged) {
                 contact.has_returned |= contact.is_lost();
-                contact.misses = 0;
+                contact.missed_pings = 0;
                 side += 1;
             } else if !can_be_lost {
-                contact.misses = 0;
-            } else if contact.misses == 0 && now.since(pinged) < BURST_EVERY {
+                contact.missed_pings = 0;
+            } else if contact.missed_pings == 0 && now.since(pinged) < BURST_EVERY {
                 // The reply may be on its way. After a stall or a restart, the last one is too old to assume that.
                 if contact.has_replied_within(now, PREVIOUS_REPLY) {
                     side += 1;
                 }
             } else if self.is_absent(node, &link.name) {
-                contact.misses = 0;
+                contact.missed_pings = 0;
             } else if !contact.is_lost() {
                 // A first burst starts with no misses, and a repeated one with one.
-                if contact.misses <= 1 {
+                if contact.missed_pings <= 1 {
                     contact.burst_began = now;
                     contact.rechecks = 0;
                 }
-                contact.misses += misses_per_ping;
-                let to = contact.destination_of_ping(contact.misses);
+                contact.missed_pings += misses_per_ping;
+                let to = contact.destination_of_ping(contact.missed_pings);
                 link.send(cx, to, ping, &[]);
             } else if contact.rechecks > 0 {
                 contact.rechecks -= 1;
@@ -224,11 +224,11 @@ impl DeadPorts {
 impl Contact {
     /// Whether a whole burst has gone unanswered.
     pub(crate) const fn is_lost(&self) -> bool {
-        self.misses >= BURST
+        self.missed_pings >= BURST
     }
 
     const fn is_in_burst(&self) -> bool {
-        if self.is_lost() { self.rechecks > 0 } else { self.misses > 0 }
+        if self.is_lost() { self.rechecks > 0 } else { self.missed_pings > 0 }
     }
 
     /// Whether a reply or a proven heartbeat path has shown that the peer is on this link.
@@ -284,7 +284,7 @@ impl Link {
             let Some(contact) = self.contacts.get(node) else { return false };
             // Links ping at different times, so a reply from before the other's burst proves nothing.
             let has_replied_since = contact.replied > Some(lost.burst_began);
-            contact.misses == 0 && (contact.path_checks > 0 || has_replied_since)
+            contact.missed_pings == 0 && (contact.path_checks > 0 || has_replied_since)
         })
     }
 
@@ -315,7 +315,7 @@ impl Link {
     fn is_untried(&self, node: IpAddr, peer: &Peer) -> bool {
         let Some(contact) = self.contacts.get(&node) else { return true };
         // The first ping of a burst counts as a miss as soon as it is sent.
-        contact.misses <= 1 && contact.replied < Some(peer.up_since)
+        contact.missed_pings <= 1 && contact.replied < Some(peer.up_since)
     }
 }
 
@@ -389,7 +389,7 @@ fn repeat_bursts_for_returned_peers(links: &mut [&mut Link]) {
     for node in returned {
         for link in links.iter_mut().filter(|link| !link.is_cut_off) {
             if let Some(contact) = link.contacts.get_mut(&node) {
-                contact.misses = contact.misses.min(1);
+                contact.missed_pings = contact.missed_pings.min(1);
             }
         }
     }

@@ -66,7 +66,7 @@ impl FormerPartners {
         // The pair has ended. This node knows that, and so does the leader that has made a committed list.
         left_behind.retain(|node| *node != own);
         if list.is_committed()
-            && let Some(author) = list.get(list.made.term.leader)
+            && let Some(author) = list.get(list.version.term.leader)
         {
             left_behind.retain(|node| *node != author.address);
         }

@@ -96,7 +96,7 @@ impl Beacons {
     }
 
     /// Whether the promotion for an address still waits.
-    pub(crate) fn is_isolated_with(&self, address: IpAddr) -> bool {
+    pub(crate) fn delays_promotion_for(&self, address: IpAddr) -> bool {
         self.isolation.waits.iter().any(|wait| wait.addresses.contains(&address))
     }
 

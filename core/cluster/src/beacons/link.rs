@@ -83,7 +83,8 @@ pub(super) struct Contact {
     /// How often a heartbeat path to it was found working on this link.
     pub(super) path_checks: u8,
     /// How many pings in a row it has not answered. See [`dead_ports`](super::dead_ports) for this and the next fields.
-    pub(super) misses: u8,
+    #[cfg_attr(feature = "serde", serde(alias = "misses"))]
+    pub(super) missed_pings: u8,
     /// When the last burst of pings to it began.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) burst_began: Instant,
@@ -97,7 +98,7 @@ pub(super) struct Contact {
 
 impl Contact {
     /// Whether a partner's beacons go on although its heartbeats have ended.
-    pub(super) fn outlasts(&self, now: Instant, last_heartbeat: Option<Instant>) -> bool {
+    pub(super) fn outlasts_heartbeats(&self, now: Instant, last_heartbeat: Option<Instant>) -> bool {
         let Some(heard) = self.heard else { return false };
         let margin = Duration(self.grant.0 / 4);
         let is_after_heartbeats = last_heartbeat.is_none_or(|heartbeat| heard.since(heartbeat) > margin);
@@ -150,11 +151,11 @@ impl Contact {
 
     /// Records a reply to a ping. It `is_late` if a stall of either node may have delayed it.
     fn record_reply(&mut self, now: Instant, is_late: bool) {
-        if self.misses > 0 || self.replied.is_none() {
+        if self.missed_pings > 0 || self.replied.is_none() {
             self.has_returned = true;
         }
         self.replied = Some(now);
-        self.misses = 0;
+        self.missed_pings = 0;
         if !is_late {
             self.confirmed = Some(now);
         }
@@ -195,7 +196,8 @@ pub(super) struct Link {
     pub(super) gateway: Gateway,
     /// How many probes have gone unanswered, which decides which of several gateways is asked next.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) unanswered: usize,
+    #[cfg_attr(feature = "serde", serde(alias = "unanswered"))]
+    pub(super) unanswered_probes: usize,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) default_route: DefaultRoute,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -231,7 +233,7 @@ impl Link {
     }
 
     /// Follows the carrier. A change discards the verdicts on this link, since the cable may lead elsewhere now.
-    pub(super) fn set_up(&mut self, is_up: bool) {
+    pub(super) fn follow_carrier(&mut self, is_up: bool) {
         if self.is_up == is_up {
             return;
         }
@@ -244,7 +246,7 @@ impl Link {
         self.default_route.doubt();
         self.probation = if is_up { Probation::Pending } else { Probation::Over };
         for contact in self.contacts.values_mut() {
-            contact.misses = 0;
+            contact.missed_pings = 0;
             contact.has_returned = is_up;
         }
     }

@@ -78,7 +78,7 @@ impl ShortMessages {
         let always_counts = message.as_death_notice().is_some()
             || matches!(
                 message,
-                Message::ServedElsewhere { .. } | Message::Nodes { .. } | Message::Kept { .. }
+                Message::ServedElsewhere { .. } | Message::NodeList { .. } | Message::ListStored { .. }
             );
         !always_counts && now.since(first) >= timeout
     }

@@ -46,8 +46,10 @@ impl<'a> Neighbours<'a> {
         links: &SortedMap<String, Link>,
         overdue_partner: Option<IpAddr>,
     ) -> Self {
-        let links_with_misses =
-            links.values().filter(|link| link.contacts.values().any(|contact| contact.misses > 0)).count();
+        let links_with_misses = links
+            .values()
+            .filter(|link| link.contacts.values().any(|contact| contact.missed_pings > 0))
+            .count();
         let pings_before_probes =
             if links_with_misses > 1 { PINGS_BEFORE_SHARED_PROBES } else { PINGS_BEFORE_PROBES };
         Self { now, parts, ports, overdue_partner, pings_before_probes }
@@ -153,7 +155,7 @@ impl<'a> Neighbours<'a> {
     /// Whether a running peer has missed enough pings for probes to begin, but is not lost yet.
     fn is_losing_a_peer(&self, link: &Link) -> bool {
         link.contacts.iter().any(|(node, contact)| {
-            contact.misses >= self.pings_before_probes
+            contact.missed_pings >= self.pings_before_probes
                 && !contact.is_lost()
                 && self.parts.peers.get(*node).is_some_and(|peer| peer.up)
         })
@@ -170,7 +172,7 @@ impl<'a> Neighbours<'a> {
         let has_replies = link
             .contacts
             .values()
-            .any(|contact| contact.misses == 0 && contact.has_replied_within(self.now, REPLY_EVERY));
+            .any(|contact| contact.missed_pings == 0 && contact.has_replied_within(self.now, REPLY_EVERY));
         if has_replies {
             Company::Present
         } else if link.lost().next().is_some() {

@@ -423,7 +423,7 @@ impl Beacons {
         let working: BTreeMap<String, bool> =
             with_carrier.map(|interface| (interface.name, interface.problem.is_none())).collect();
         for (name, link) in &mut self.links {
-            link.set_up(working.contains_key(name));
+            link.follow_carrier(working.contains_key(name));
         }
 
         // The order is: no carrier (`None`), a problem (`Some(false)`), no problem (`Some(true)`).
@@ -504,7 +504,7 @@ impl Beacons {
         parts: &Parts<'_>,
         quorum: &mut Quorum,
     ) {
-        self.ports.heartbeat(from, fields, quorum.me());
+        self.ports.heartbeat_received(from, fields, quorum.me());
         self.gateway_fields_received(now, from, fields, parts);
         self.holders_outdated |= self.former.caught_up(from);
 
@@ -513,7 +513,13 @@ impl Beacons {
             && partner.address == from
             && let Some(peer) = parts.peers.get(from)
         {
-            partner.heartbeat(now, &Heartbeat { number, report, fields }, peer, &times, quorum.leases_mut());
+            partner.hear_heartbeat(
+                now,
+                &Heartbeat { number, report, fields },
+                peer,
+                &times,
+                quorum.leases_mut(),
+            );
         }
     }
 
@@ -747,7 +753,7 @@ fn header(
         address: parts.settings.endpoint.ip(),
         list_name: quorum.list_name(),
         founded: list.founded().unwrap_or(0),
-        version: (list.made.term.number, list.made.number),
+        version: (list.version.term.number, list.version.number),
         is_paired: quorum.leases().partner().is_some(),
         needs_majority: quorum.mode() == Mode::Majority,
         has_partner: partner.is_some_and(|partner| partner.is_present(now)),

@@ -54,9 +54,11 @@ pub(super) struct Partner {
     grant: Option<Duration>,
     newest: HeartbeatId,
     /// Since when this node has waited for consent without an early heartbeat; [`Instant::NEVER`] if it does not wait.
-    asked: Instant,
+    #[cfg_attr(feature = "serde", serde(alias = "asked"))]
+    asked_at: Instant,
     /// When this node last sent an early heartbeat to give consent.
-    answered: Instant,
+    #[cfg_attr(feature = "serde", serde(alias = "answered"))]
+    answered_at: Instant,
     /// This node has logged that the partner serves without heartbeats.
     is_logged: bool,
     /// While the partner has a grant but echoes no recent heartbeat: until when it may only be reading old ones from a queue.
@@ -186,8 +188,8 @@ impl Partner {
             rule: PairRule::new(own < address, plants),
             grant: None,
             newest: HeartbeatId::default(),
-            asked: Instant::START,
-            answered: Instant::START,
+            asked_at: Instant::START,
+            answered_at: Instant::START,
             is_logged: false,
             doubted_until: None,
             identity: Identity { pair: nodes_digest(&[own, address]), ..Identity::default() },
@@ -209,7 +211,7 @@ impl Partner {
     }
 
     /// Whether the `sender` of a beacon is this partner, and so follows the pair rule together with this node.
-    pub(super) fn is(&self, own: &Sender, sender: &Sender) -> bool {
+    pub(super) fn is_sender(&self, own: &Sender, sender: &Sender) -> bool {
         // Other pairs may use the same node addresses on their own cables, so the cluster must be the same.
         let is_same_cluster = sender.founded == own.founded;
         // But two nodes that have never exchanged heartbeats have each founded one. They share virtual IPs, and neither
@@ -231,7 +233,7 @@ impl Partner {
     }
 
     /// Takes in the header of the partner's beacon, and whether that beacon `holds` any address.
-    pub(super) fn beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
+    pub(super) fn hear_beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
         self.demotions.hear(now, from);
@@ -299,7 +301,7 @@ impl Partner {
     }
 
     /// Takes in the partner's newest heartbeat, which `peer` has accepted.
-    pub(super) fn heartbeat(
+    pub(super) fn hear_heartbeat(
         &mut self,
         now: Instant,
         heartbeat: &Heartbeat<'_>,
@@ -309,7 +311,8 @@ impl Partner {
     ) {
         // An echo is consent, so this node echoes only a heartbeat whose lists it knows.
         let report = heartbeat.report;
-        let id = HeartbeatId { incarnation: report.life, number: heartbeat.number, digest: report.digest };
+        let id =
+            HeartbeatId { incarnation: report.incarnation, number: heartbeat.number, digest: report.digest };
         if peer.lists_outdated || id == self.newest {
             return;
         }
@@ -343,8 +346,8 @@ impl Partner {
 
         // The partner waits for the echo, so this node sends it early, and again if it seems to be lost.
         let still_waits = field.is_some_and(|field| field.awaits_consent);
-        if names_new_address || (still_waits && now.since(self.answered) >= times.repeat) {
-            self.answered = now;
+        if names_new_address || (still_waits && now.since(self.answered_at) >= times.repeat) {
+            self.answered_at = now;
             leases.hasten_heartbeat(now);
         }
     }
@@ -421,11 +424,11 @@ impl Partner {
         quorum: &mut Quorum,
     ) {
         if !self.rule.is_waiting() || now >= situation.apart_at {
-            self.asked = Instant::NEVER;
-        } else if !was_waiting || self.asked == Instant::NEVER {
-            self.asked = now;
-        } else if now.since(self.asked) >= situation.times.repeat {
-            self.asked = now;
+            self.asked_at = Instant::NEVER;
+        } else if !was_waiting || self.asked_at == Instant::NEVER {
+            self.asked_at = now;
+        } else if now.since(self.asked_at) >= situation.times.repeat {
+            self.asked_at = now;
             quorum.leases_mut().hasten_heartbeat(now);
         }
     }
@@ -457,7 +460,7 @@ impl Partner {
     }
 
     pub(super) fn next_deadline(&self, repeat: Duration) -> Instant {
-        let asks_again_at = Instant(self.asked.0.saturating_add(repeat.0));
+        let asks_again_at = Instant(self.asked_at.0.saturating_add(repeat.0));
         self.rule.next_deadline().min(asks_again_at)
     }
 

@@ -334,8 +334,9 @@ impl Beacons {
 
         let floating = self.reachability.floating.entry(interface.into()).or_default();
         let expects_route = link.default_route.is_expected();
-        let question = floating
-            .choose(routes, link.unanswered, expects_route, |hop| parts.settings.is_cluster_address(hop))?;
+        let question = floating.choose(routes, link.unanswered_probes, expects_route, |hop| {
+            parts.settings.is_cluster_address(hop)
+        })?;
 
         if question.role == Role::Configured && !link.asks_configured_gateway() {
             link.gateway.was_spared = true;
@@ -377,7 +378,7 @@ impl Beacons {
         }
 
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
-            link.unanswered = link.unanswered.wrapping_add(1);
+            link.unanswered_probes = link.unanswered_probes.wrapping_add(1);
         }
         if let Some(asked) = link.gateway.probed(now, result) {
             let was_gateway_asked = matches!(result, GatewayProbe::Reached | GatewayProbe::Silent);

@@ -56,7 +56,8 @@ impl Beacons {
         let own = self.header(now, parts, quorum);
         let times = self.times(parts);
         let Some((mut from, sections)) = frame::decode(&beacon.payload) else { return };
-        let is_partner = self.partner.as_ref().is_some_and(|partner| partner.is(&own.sender, &from.sender));
+        let is_partner =
+            self.partner.as_ref().is_some_and(|partner| partner.is_sender(&own.sender, &from.sender));
 
         // While heartbeats pass, they carry the reports on gateways.
         if is_partner
@@ -153,7 +154,7 @@ impl Beacons {
                 link.is_urgent = true;
             }
 
-            let has_ended_conflict = link.conflicts.released(address, &received.from.sender);
+            let has_ended_conflict = link.conflicts.record_release(address, &received.from.sender);
             if has_ended_conflict {
                 self.regained.push(address);
             }
@@ -180,7 +181,7 @@ impl Beacons {
         let is_rival = received.relation == Relation::Rival;
         if !is_rival {
             let holds = received.marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
-            partner.beacon(now, own, from, holds);
+            partner.hear_beacon(now, own, from, holds);
         }
         partner.rule.hear_beacon();
 

@@ -411,7 +411,7 @@ impl Rivals {
 
         if has_new_answer {
             self.log_at = cx.now + LOG_EVERY;
-            for (holder, addresses) in self.served() {
+            for (holder, addresses) in self.claims_by_holder() {
                 cx.notice(Notice::OtherCluster { addresses, at: holder });
             }
         }
@@ -528,7 +528,7 @@ impl Rivals {
     }
 
     /// The node address of each rival, with the addresses that this node leaves to it.
-    pub(super) fn served(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
+    pub(super) fn claims_by_holder(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
         let mut by_holder: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
         for (address, answer) in &self.open {
             if let Some(answer) = answer

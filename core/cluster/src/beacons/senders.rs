@@ -47,7 +47,7 @@ impl Senders<'_> {
         if sender.address == self.own.address {
             let is_harmless = sender.daemon == self.own.daemon || self.is_harmless_clone(sender);
             if is_harmless { Relation::Itself } else { Relation::Rival }
-        } else if self.partner.is_some_and(|partner| partner.is(self.own, sender)) {
+        } else if self.partner.is_some_and(|partner| partner.is_sender(self.own, sender)) {
             Relation::Partner
         } else if self.uses_same_list(sender) || self.uses_adjacent_list(sender) {
             Relation::Member

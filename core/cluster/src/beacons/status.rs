@@ -44,14 +44,14 @@ impl Beacons {
     ///
     /// That dates the failure of a switch port: the port of `peer`, or this node's own if `peer` is `None`. Returns `None`
     /// if this node has missed no reply.
-    pub(crate) fn last_crossed(&self, interface: &str, peer: Option<IpAddr>) -> Option<Instant> {
+    pub(crate) fn last_reply_before_silence(&self, interface: &str, peer: Option<IpAddr>) -> Option<Instant> {
         // Hosts may have different names for one link, so an unknown name stands for every link.
         let is_known = self.links.contains_key(interface);
         self.links
             .values()
             .filter(|link| !is_known || link.name == interface)
             .flat_map(|link| link.contacts.iter())
-            .filter(|(node, contact)| contact.misses > 0 && peer.is_none_or(|peer| peer == **node))
+            .filter(|(node, contact)| contact.missed_pings > 0 && peer.is_none_or(|peer| peer == **node))
             .filter_map(|(_, contact)| contact.replied)
             .max()
     }
@@ -114,7 +114,7 @@ impl Beacons {
         // reached only if its beacons have gone on.
         match peers.get(node) {
             Some(peer) if !peer.up && self.partner_address() == Some(node) => {
-                contact.outlasts(now, peer.heard)
+                contact.outlasts_heartbeats(now, peer.heard)
             }
             _ => true,
         }
@@ -186,7 +186,7 @@ impl Beacons {
         }
 
         if status.majority == Some(true) {
-            for (holder, addresses) in self.rivals.served() {
+            for (holder, addresses) in self.rivals.claims_by_holder() {
                 status.warnings.push(Warning::OtherCluster { holder, addresses });
             }
         }

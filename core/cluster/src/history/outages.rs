@@ -373,7 +373,8 @@ fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overvie
         && verdict.is_probed()
     {
         let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
-        (entry.down_since, entry.downtime) = match overview.beacons.last_crossed(interface, peer) {
+        (entry.down_since, entry.downtime) = match overview.beacons.last_reply_before_silence(interface, peer)
+        {
             Some(crossed) if verdict == Verdict::CutOff => {
                 (crossed.max(earliest).min(entry.began), Downtime::AtMost)
             }

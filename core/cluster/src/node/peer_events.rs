@@ -82,7 +82,8 @@ impl Node {
         let Some(peer) = self.peers.get(at) else { return Addresses::new() };
         let (incarnation, heard) = (peer.incarnation(), peer.heard);
         let sent_before = peer.sent;
-        let is_consecutive = peer.is_newest((report.life, number.wrapping_sub(1))) && !peer.lists_outdated;
+        let is_consecutive =
+            peer.is_newest((report.incarnation, number.wrapping_sub(1))) && !peer.lists_outdated;
         let Some((peer, update, changed)) = self.peers.accept_heartbeat(cx.now, at, number, report, fields)
         else {
             return Addresses::new();
@@ -136,7 +137,7 @@ impl Node {
             cx.notice(Notice::ClockApart { node, at, millionths });
         }
         self.changes.record(changed);
-        if let Some(heard) = heard.filter(|_| incarnation != report.life) {
+        if let Some(heard) = heard.filter(|_| incarnation != report.incarnation) {
             self.moves.peer_lease_ended(cx.now, member, heard, update.restarted, &overview!(self));
         }
         self.addresses.partner_heard(
@@ -149,7 +150,7 @@ impl Node {
         );
         let Some((before, after)) = lists else { return Addresses::new() };
         if !is_consecutive
-            && incarnation == report.life
+            && incarnation == report.incarnation
             && !self.settings.plants.has(Plant::OutdatedReportIsAMove)
         {
             self.moves.report_overtaken(cx.now, member, &before, &after, &overview!(self));

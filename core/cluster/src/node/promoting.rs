@@ -37,7 +37,7 @@ impl Node {
             self.addresses.local().place(address).zip(self.addresses.serials().current(address))
         };
         let obstacle = |address| {
-            if self.beacons.is_isolated_with(address) {
+            if self.beacons.delays_promotion_for(address) {
                 return Some(HookWait::Contact);
             }
             if self.settings.plants.has(Plant::PromotionDoesNotWait) {

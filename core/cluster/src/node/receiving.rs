@@ -158,7 +158,7 @@ impl Node {
         self.addresses.counter_received(cx.now, counter.filter(|_| is_known));
         let trailer = Trailer::of(fields);
         let says = if let Message::Heartbeat { report, .. } = &said.message {
-            advertisement(report.word, trailer)
+            advertisement(report.flags, trailer)
         } else {
             Advertisement::default()
         };
@@ -194,7 +194,7 @@ impl Node {
             return;
         }
 
-        if let Message::Answer { number, life, .. } = said.message
+        if let Message::Grant { number, incarnation: life, .. } = said.message
             && life == self.quorum.leases().incarnation()
         {
             let Some([refused, taken]) = datagram::refused_and_taken(encoded) else { return };
@@ -213,10 +213,10 @@ impl Node {
         }
 
         self.quorum.receive(cx.now, from, said, Trailer::tagged(fields));
-        if let Message::Gone { of, life: incarnation, .. } = said.message {
+        if let Message::Revocation { node: of, incarnation, .. } = said.message {
             self.revocation_seen(cx, of, incarnation);
         }
-        if let Message::Heartbeat { number, asks: requested, ref report, .. } = said.message {
+        if let Message::Heartbeat { number, requested, ref report, .. } = said.message {
             self.objections = KeptSockets::is_asking(Trailer::tagged(fields))
                 .then(|| self.objections_to(from, said.from, report))
                 .flatten();
@@ -237,7 +237,11 @@ impl Node {
             if !wanted.is_empty() {
                 self.moves_replaced(cx, from, said.from, &wanted);
             }
-            if self.peers.get(from).is_some_and(|peer| peer.up && peer.is_newest((report.life, number))) {
+            if self
+                .peers
+                .get(from)
+                .is_some_and(|peer| peer.up && peer.is_newest((report.incarnation, number)))
+            {
                 self.newest_heartbeat(cx, from, requested, (number, &report, Trailer::tagged(fields)));
             }
         }
@@ -249,7 +253,7 @@ impl Node {
         let leases = self.quorum.leases();
         let (lists, own) = (leases.lists_of(member, report)?, leases.lists());
         let taken = self.addresses.last_holders().objections((at, lists, report.hears), &own, &self.peers);
-        (!taken.is_empty()).then_some((report.life, taken))
+        (!taken.is_empty()).then_some((report.incarnation, taken))
     }
 
     /// Follows a peer's newest heartbeat: its number, its report and its tagged fields.
@@ -261,7 +265,7 @@ impl Node {
         said: (u64, &Report, &[u8]),
     ) {
         let (_, report, fields) = said;
-        if self.peers.timing_heard(from, requested, Advertised::of(fields)) {
+        if self.peers.timing_heard(from, requested, Advertised::from_fields(fields)) {
             self.changes.record(self.pace.follow_timing(cx, &self.settings, &self.peers, &mut self.quorum));
         }
         self.changes.record(self.peers.hearing_reported(

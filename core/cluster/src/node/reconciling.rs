@@ -57,9 +57,9 @@ impl Node {
             self.addresses.unblock_if_wanted(address, &self.quorum);
             let report = match outcome {
                 Outcome::Pending => continue,
-                Outcome::Absent(_) => leases::Input::TakenOff(address),
+                Outcome::Absent(_) => leases::Input::Released(address),
                 Outcome::Present | Outcome::Acquired(_) | Outcome::Repaired { .. } => {
-                    leases::Input::IsOn(address)
+                    leases::Input::Acquired(address)
                 }
             };
             self.addresses.follow_provisional(cx, address, &outcome, &self.quorum, &self.pace);

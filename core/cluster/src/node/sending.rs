@@ -36,7 +36,7 @@ impl Node {
                 Effect::Send(to, ref message) => self.send_lease(cx, message, |_, peer| peer.member == to),
                 Effect::SendAll(ref message) => {
                     self.send_lease(cx, message, |_, _| true);
-                    if let Message::Gone { of, life, .. } = *message
+                    if let Message::Revocation { node: of, incarnation: life, .. } = *message
                         && message.as_death_notice().is_none()
                     {
                         self.revocation_seen(cx, of, life);
@@ -50,13 +50,13 @@ impl Node {
                         );
                     }
                 }
-                Effect::Tell(to, ref message) => self.send_lease_to(cx, to, message),
-                Effect::PutOn(address) => self.addresses.assigned(address),
-                Effect::TakeOff(address) => {
+                Effect::SendToAddress(to, ref message) => self.send_lease_to(cx, to, message),
+                Effect::Acquire(address) => self.addresses.assigned(address),
+                Effect::Release(address) => {
                     self.own.unpin(address);
                     self.addresses.unassigned(address);
                 }
-                Effect::Keep(ref list) => self.quorum.store_list(cx, list),
+                Effect::StoreList(ref list) => self.quorum.store_list(cx, list),
                 // The driver reads the end of the lease after each input.
                 Effect::HoldUntil(_) => {}
             }
@@ -121,7 +121,8 @@ impl Node {
         if let Some(refused) = self.quorum.refused_by(message) {
             datagram::put_refused(&mut bytes, refused);
         }
-        if let (Message::Answer { life, .. }, Some((asked_by, taken))) = (message, &self.objections)
+        if let (Message::Grant { incarnation: life, .. }, Some((asked_by, taken))) =
+            (message, &self.objections)
             && life == asked_by
         {
             datagram::put_taken(&mut bytes, taken);
@@ -133,7 +134,7 @@ impl Node {
             self.own.state().put_field(&mut bytes);
             self.maintenance.advertise_pause(now, &mut bytes);
             self.pace.advertised_limit().put(&mut bytes);
-            self.quorum.put_field(&mut bytes);
+            self.quorum.put_leaving_is_open(&mut bytes);
             self.addresses.sockets().put_field(&self.quorum.leases().lists().holds, &mut bytes);
             self.addresses.releases().put_field(&mut bytes);
             self.transport.stalled_streams().put_field(&mut bytes);

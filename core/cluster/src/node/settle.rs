@@ -111,7 +111,7 @@ impl Node {
     fn check_lease(&mut self, cx: &mut Context<'_>) {
         self.quorum.poll_closed_fence(cx.now);
         self.quorum.poll(cx.now);
-        self.pace.follow_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
+        self.pace.update_address_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
         if self.quorum.poll_membership(cx, &self.settings.config, &self.peers) {
             self.alerts.nodes_wait(cx.now);
         }
@@ -290,7 +290,7 @@ impl Node {
             // The partner need not wait for an address that no longer answers.
             Fence::Packets => {
                 for address in contested {
-                    let report = Input::TakenOff(address);
+                    let report = Input::Released(address);
                     if self.quorum.leases().is_relevant(&report) {
                         self.quorum.input(cx.now, report);
                     }

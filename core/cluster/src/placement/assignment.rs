@@ -287,7 +287,7 @@ impl Assignment {
 /// Whether a node has come as far as the start-up waits for: it has a lease, and offers something, unless it is a witness
 /// or only the checks of addresses keep it from that.
 fn has_arrived(report: &Report) -> bool {
-    let (state, lists) = (NodeState::decode(report.word, None), report.lists());
+    let (state, lists) = (NodeState::decode(report.flags, None), report.lists());
     let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
     report.leased && (state.witness || is_standby || !lists.offers.is_empty())
 }

@@ -77,7 +77,7 @@ impl Outages {
         let live_peers = (!has_lease || !self.waits.is_empty())
             .then(|| leases.others().filter(|other| leases.is_live(now, *other)).count());
         let partner = leases.partner().and_then(|partner| leases.report_of(partner));
-        let incarnations = partner.map(|report| (leases.incarnation(), report.life));
+        let incarnations = partner.map(|report| (leases.incarnation(), report.incarnation));
         let inputs = Inputs { offers: leases.offers_changed(), has_lease, live_peers, incarnations };
         if last_holders.is_some() && self.followed != Some(inputs) {
             let before = self.followed.replace(inputs).and_then(|inputs| inputs.incarnations);
@@ -267,6 +267,6 @@ fn offers(lists: &Lists, address: IpAddr) -> bool {
 
 /// Whether a node that is not eligible may soon be: no operator has drained it, and the address has not failed there.
 pub(super) fn may_return(report: &Report, address: IpAddr) -> bool {
-    let is_drained = !(NodeState::decode(report.word, None).flags - NodeFlags::UNHEALTHY).is_empty();
+    let is_drained = !(NodeState::decode(report.flags, None).flags - NodeFlags::UNHEALTHY).is_empty();
     !is_drained && !report.lists().rank(address).is_impaired()
 }

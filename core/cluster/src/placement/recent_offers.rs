@@ -113,7 +113,7 @@ impl RecentOffers {
         let own = leases.lists();
         let live = leases.others().filter(|other| leases.is_live(now, *other));
         let reports = live.filter_map(|other| Some((other, leases.report_of(other).filter(|it| it.leased)?)));
-        let others = reports.map(|(other, report)| (other, report.life, &report.lists().offers));
+        let others = reports.map(|(other, report)| (other, report.incarnation, &report.lists().offers));
         for (member, incarnation, offers) in others.chain([(me, leases.incarnation(), &own.offers)]) {
             let mut known =
                 before.remove(&member).filter(|it| it.incarnation == incarnation).unwrap_or_default();

@@ -79,7 +79,7 @@ impl Rules<'_> {
         place(&Policy {
             preferences: self.preferences,
             manual: self.manual,
-            numbers: self.nodes.keys().last().map_or(0, |Member(last)| *last as usize + 1),
+            node_count: self.nodes.keys().last().map_or(0, |Member(last)| *last as usize + 1),
             number_of: &number_of,
             algorithm: Algorithm::Lcp2,
             takeover: true,

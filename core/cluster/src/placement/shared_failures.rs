@@ -221,7 +221,7 @@ pub(super) fn addresses_by_holder(
         if let Some((holder, report)) = present.or_else(last)
             && report.leased
             && may_return(report, address)
-            && !NodeState::decode(report.word, None).stopping
+            && !NodeState::decode(report.flags, None).stopping
         {
             held.entry(*holder).or_default().push(address);
         }

@@ -203,12 +203,12 @@ impl Quorum {
         }
 
         let reservations = &mut self.admission.reservations;
-        if let Message::Heartbeat { number, asks: requested, ref report, .. } = envelope.message {
+        if let Message::Heartbeat { number, requested, ref report, .. } = envelope.message {
             // The leases deny a heartbeat whose lists they do not know.
             let Some(lists) = self.leases.lists_of(envelope.from, report) else { return };
             let heartbeat = Heartbeat {
                 node,
-                incarnation: report.life,
+                incarnation: report.incarnation,
                 number,
                 length: requested,
                 lists,
@@ -239,7 +239,7 @@ impl Quorum {
 
     /// The addresses that must be sent with a message, because it is a grant that refuses them.
     pub(crate) fn refused_by(&self, message: &Message) -> Option<&Addresses> {
-        let &Message::Answer { life: incarnation, number, .. } = message else { return None };
+        let &Message::Grant { incarnation, number, .. } = message else { return None };
         let granted = HeartbeatId { incarnation, number };
         let refusal = self.admission.refusals.iter().find(|refusal| refusal.heartbeat == granted)?;
         Some(&refusal.addresses)
@@ -253,13 +253,13 @@ impl Quorum {
 
 /// Whether an effect sends a grant. One with the number 0 is a denial.
 const fn is_grant(effect: &Effect) -> bool {
-    matches!(effect, Effect::Send(_, Message::Answer { number: 1.., .. }))
+    matches!(effect, Effect::Send(_, Message::Grant { number: 1.., .. }))
 }
 
 // This node as a holder.
 impl Quorum {
     /// Appends the tagged field for [`Heartbeat::leaving_is_open`] to a heartbeat, if that holds.
-    pub(crate) fn put_field(&self, fields: &mut Vec<u8>) {
+    pub(crate) fn put_leaving_is_open(&self, fields: &mut Vec<u8>) {
         if self.leaving_is_open() {
             datagram::put_field(fields, LEAVING_IS_OPEN_TAG, &[]);
         }
@@ -274,12 +274,12 @@ impl Quorum {
 
     /// Records a heartbeat of this node, whose own address is `node`, and casts its own vote on it.
     pub(crate) fn heartbeat_sent(&mut self, now: Instant, node: IpAddr, message: &Message, timing: &Timing) {
-        let &Message::Heartbeat { number, asks: requested, ref report, .. } = message else { return };
+        let &Message::Heartbeat { number, requested, ref report, .. } = message else { return };
         // Where permits are required, the leases always include the lists, and the caller omits them later.
         let Some(lists) = &report.lists else { return };
         let heartbeat = Heartbeat {
             node,
-            incarnation: report.life,
+            incarnation: report.incarnation,
             number,
             length: requested,
             lists,
@@ -457,7 +457,9 @@ impl Quorum {
         let mut may_answer = leases.releasing_addresses();
         may_answer.merge(&admitted);
         admission.permits.close_all_but(&may_answer);
-        admission.withdrawn.retain(|address| leases.releases(*address) && !leases.is_admitted(*address));
+        admission
+            .withdrawn
+            .retain(|address| leases.has_yet_to_release(*address) && !leases.is_admitted(*address));
 
         if admission.waiting.is_empty() {
             admission.waiting_since = now;

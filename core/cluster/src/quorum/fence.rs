@@ -53,7 +53,7 @@ impl Pace {
 
     /// Decides whether addresses stay on the host for a while after a lease ends. Their connections then survive if the
     /// leader assigns them to this node again.
-    pub(crate) fn follow_keeping(&self, is_stopping: bool, host: &HostFacts, quorum: &mut Quorum) {
+    pub(crate) fn update_address_keeping(&self, is_stopping: bool, host: &HostFacts, quorum: &mut Quorum) {
         // Only a working packet fence silences an address that is still on the host.
         let is_fenced = self.fence == Fence::Packets && host.fence_failure.is_none();
         let may_serve_again = !is_stopping && !quorum.membership.is_removed();

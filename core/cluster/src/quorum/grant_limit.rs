@@ -39,7 +39,7 @@ impl Advertised {
     }
 
     /// Finds the field among a heartbeat's tagged fields. Without it, both limits are zero.
-    pub(crate) fn of(fields: &[u8]) -> Self {
+    pub(crate) fn from_fields(fields: &[u8]) -> Self {
         let bytes = datagram::field(fields, TAG).and_then(<[u8]>::first_chunk);
         let both = bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes));
         Self { offered: limit_for(Duration(both & 0xffff_ffff)), granted: limit_for(Duration(both >> 32)) }
@@ -194,13 +194,13 @@ mod tests {
                 Advertised { offered: limit_for(Duration(offered)), granted: limit_for(Duration(granted)) };
             let mut fields = Vec::new();
             advertised.put(&mut fields);
-            prop_assert_eq!(Advertised::of(&fields), advertised);
+            prop_assert_eq!(Advertised::from_fields(&fields), advertised);
         }
 
         #[test]
         fn no_field_advertises_more_than_the_longest_failover_time(noise: Vec<u8>) {
             let fields = [&[TAG, 8], &noise[..]].concat();
-            prop_assert!(Advertised::of(&fields).granted <= Timing::FAILOVER_MAX);
+            prop_assert!(Advertised::from_fields(&fields).granted <= Timing::FAILOVER_MAX);
         }
     }
 }

@@ -183,9 +183,9 @@ impl Pace {
         }
 
         let leases = &quorum.leases;
-        leases
-            .others()
-            .any(|partner| leases.silence(cx.now, partner).is_none_or(|silence| silence >= self.timing.lease))
+        leases.others().any(|partner| {
+            leases.time_since_contact(cx.now, partner).is_none_or(|silence| silence >= self.timing.lease)
+        })
     }
 
     /// Reports a stall if one explains why the lease has ended. `late` is how long the current input was overdue.

@@ -156,7 +156,7 @@ impl Alerts {
             true
         });
         if deferred.nodes_wait.take_if(|due| cx.now >= *due).is_some()
-            && !quorum.membership().list().matches(&settings.config.nodes)
+            && !quorum.membership().list().has_staying_nodes(&settings.config.nodes)
             && let Some((at, _)) =
                 peers.iter().find(|(_, peer)| peer.up && peer.state.file != own.state().file)
         {

@@ -56,7 +56,7 @@ fn assert_exchange(messages: impl Iterator<Item = (u32, Message)>, nodes: usize)
     let mut holders = BTreeSet::new();
     let mut has_grant = false;
     for (sender, message) in messages {
-        has_grant |= matches!(message, Message::Answer { .. });
+        has_grant |= matches!(message, Message::Grant { .. });
         if let Message::Heartbeat { report, .. } = &message {
             senders.insert(sender);
             if report.lists().holds.contains(&VIRTUAL_IP) {

@@ -97,7 +97,7 @@ impl Host {
         self.machine.check(Depth::Whole);
         for sent in out.take_datagrams() {
             let (envelope, ..) = datagram::open(&sent.bytes).expect("a node sends only what it can read");
-            self.has_granted |= matches!(envelope.message, Message::Answer { .. } | Message::Vote { .. });
+            self.has_granted |= matches!(envelope.message, Message::Grant { .. } | Message::Vote { .. });
         }
 
         let mut results = VecDeque::new();
@@ -199,14 +199,17 @@ impl Host {
 /// A heartbeat without anything after the message.
 fn heartbeat(voters: u64, (life, number): (u64, u64), word: u64, holds: &[IpAddr]) -> Vec<u8> {
     let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
-    let report = Report { life, word, lists: Some(Arc::new(lists)), ..Report::default() };
+    let report = Report { incarnation: life, flags: word, lists: Some(Arc::new(lists)), ..Report::default() };
     let asks = Duration::from_millis(600);
     let mut bytes = Vec::new();
-    Message::Heartbeat { number, asks, term: Term::default(), report, shuns: Default::default() }.encode(
-        Member(1),
-        voters,
-        &mut bytes,
-    );
+    Message::Heartbeat {
+        number,
+        requested: asks,
+        term: Term::default(),
+        report,
+        excluded: Default::default(),
+    }
+    .encode(Member(1), voters, &mut bytes);
     bytes
 }
 

@@ -66,14 +66,16 @@ impl Peer {
         leases: &Leases,
     ) -> bool {
         let is_other = if let Message::Heartbeat { report, .. } | Message::Vote { report, .. } = message {
-            let is_other = !self.is_same_process(report.life) && !self.has_skipped_incarnations(now, trailer);
+            let is_other =
+                !self.is_same_process(report.incarnation) && !self.has_skipped_incarnations(now, trailer);
             if report.hears.contains(me) {
                 self.clone_answers = is_other;
             }
             is_other
         } else {
             // These do not name their sender's incarnation.
-            self.clone_answers && matches!(message, Message::Answer { .. } | Message::Ended { .. })
+            self.clone_answers
+                && matches!(message, Message::Grant { .. } | Message::ExpiryConfirmation { .. })
         };
         if is_other && !self.may_still_serve(now, leases) {
             self.clone_answers = false;

@@ -148,7 +148,7 @@ mod tests {
 
     fn message() -> Vec<u8> {
         let mut bytes = Vec::new();
-        Message::Over { life: 7 }.encode(Member(1), 9, &mut bytes);
+        Message::Revoked { incarnation: 7 }.encode(Member(1), 9, &mut bytes);
         bytes
     }
 
@@ -177,7 +177,7 @@ mod tests {
         fn refusals_travel_between_a_grant_and_the_counter(lists: [Vec<core::net::IpAddr>; 2], highest: u64, noise: Vec<u8>) {
             let [all, taken] = lists.map(|list| list.iter().map(core::net::IpAddr::to_canonical).collect::<Addresses>());
             let mut bytes = Vec::new();
-            let grant = Message::Answer { number: 1, life: 2, term: Default::default(), knows: 3 };
+            let grant = Message::Grant { number: 1, incarnation: 2, term: Default::default(), known_digest: 3 };
             grant.encode(Member(1), 9, &mut bytes);
             _ = [REFUSED_MAGIC, TAKEN_MAGIC].map(|magic| refused_and_taken(&[&bytes[..], &magic, &noise].concat()));
             if !all.is_empty() {

@@ -101,7 +101,7 @@ impl NodeState {
 pub(crate) fn advertisement(word: u64, trailer: Option<Trailer>) -> Advertisement {
     let NodeState { file: configured, storage_failed, .. } = NodeState::decode(word, trailer);
     let mut advertisement = Advertisement {
-        configured,
+        configured_digest: configured,
         storage_failed,
         founded: trailer.map_or(0, |trailer| trailer.founded),
         ..Advertisement::default()

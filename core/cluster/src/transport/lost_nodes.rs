@@ -27,12 +27,12 @@ impl Peers {
         let has_majorities = has_majorities(leases, membership);
         let Some(peer) = self.get_mut(at) else { return };
         if peer.state.stopping && !settings.plants.has(Plant::StopCountsAsLoss) {
-            peer.loss.stopped = peer.loss.stopped.max(report.life);
+            peer.loss.stopped = peer.loss.stopped.max(report.incarnation);
         }
         if !has_majorities {
             peer.loss.leased = 0;
         } else if report.leased {
-            peer.loss.leased = peer.loss.leased.max(report.life);
+            peer.loss.leased = peer.loss.leased.max(report.incarnation);
         }
     }
 
@@ -86,7 +86,11 @@ impl Peers {
 
 /// The node whose expiry a message confirms or announces.
 const fn subject(message: &Message) -> Option<Member> {
-    if let Message::Ended { of, .. } | Message::Gone { of, .. } = message { Some(*of) } else { None }
+    if let Message::ExpiryConfirmation { node: of, .. } | Message::Revocation { node: of, .. } = message {
+        Some(*of)
+    } else {
+        None
+    }
 }
 
 /// A node of a pair revokes its partner on silence alone, while the partner may still be serving. While a cluster

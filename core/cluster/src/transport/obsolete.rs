@@ -56,7 +56,7 @@ impl Sign {
 
         if let Message::Heartbeat { report, .. } = &envelope.message {
             let serves = report.lists.as_ref().map_or(report.leased, |lists| !lists.holds.is_empty());
-            let has_cluster_file = NodeState::decode(report.word, None).file != 0;
+            let has_cluster_file = NodeState::decode(report.flags, None).file != 0;
             return Some(if has_cluster_file {
                 Self::Heartbeat { serves }
             } else {

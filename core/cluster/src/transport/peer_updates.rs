@@ -38,7 +38,7 @@ impl Peers {
         trailer: Option<Trailer>,
     ) -> bool {
         let Message::Heartbeat { report, .. } = message else { return false };
-        self.get_mut(from).is_some_and(|peer| peer.is_stale(now, report.life, trailer))
+        self.get_mut(from).is_some_and(|peer| peer.is_stale(now, report.incarnation, trailer))
     }
 
     /// Takes in a heartbeat, unless it is outdated.
@@ -144,7 +144,8 @@ impl Peers {
         let is_news = !peer.has_other_list(now);
         peer.other_list = Some(now);
         if let Message::Heartbeat { report, .. } = message {
-            peer.alone_with_file = report.hears.is_empty().then(|| NodeState::decode(report.word, None).file);
+            peer.alone_with_file =
+                report.hears.is_empty().then(|| NodeState::decode(report.flags, None).file);
         }
         Changed::STATUS.when(is_news)
     }
@@ -214,8 +215,14 @@ mod tests {
     #[test]
     fn another_node_list_changes_the_status_once() {
         let mut peers = Peers::for_test();
-        assert_eq!(peers.other_list_heard(second(1), host(2), &Message::Over { life: 1 }), Changed::STATUS);
-        assert_eq!(peers.other_list_heard(second(1), host(2), &Message::Over { life: 1 }), Changed::NOTHING);
+        assert_eq!(
+            peers.other_list_heard(second(1), host(2), &Message::Revoked { incarnation: 1 }),
+            Changed::STATUS
+        );
+        assert_eq!(
+            peers.other_list_heard(second(1), host(2), &Message::Revoked { incarnation: 1 }),
+            Changed::NOTHING
+        );
     }
 
     #[test]

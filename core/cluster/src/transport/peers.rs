@@ -172,12 +172,12 @@ impl Peer {
         fields: &[u8],
     ) -> Option<Update> {
         let trailer = Trailer::of(fields)?;
-        if self.dead == Some(report.life) {
+        if self.dead == Some(report.incarnation) {
             return None;
         }
         // After a silence an earlier incarnation counts too: its clock may have been set back before it restarted.
-        let is_same_process = self.is_same_process(report.life);
-        if (self.up || is_same_process) && (report.life, number) <= self.newest {
+        let is_same_process = self.is_same_process(report.incarnation);
+        if (self.up || is_same_process) && (report.incarnation, number) <= self.newest {
             return None;
         }
         (self.sent, self.late_since) = (trailer.clock, None);
@@ -186,7 +186,7 @@ impl Peer {
         } else {
             self.clock_lead = ClockLead::default();
         }
-        let returned = !self.up || report.life != self.newest.0;
+        let returned = !self.up || report.incarnation != self.newest.0;
         // Heartbeats are numbered from the start of the process, whose clock the trailer has.
         let restarted = self.up && number < self.newest.1;
         if restarted || !self.up {
@@ -214,8 +214,8 @@ impl Peer {
                 && counts.is_some_and(|(count, earlier)| count.are_shown_since(earlier, before, &self.lists))
         };
         let may_have_served = !before.coming.is_empty() && !are_releases_shown();
-        (self.heard, self.newest) = (Some(now), (report.life, number));
-        let state = NodeState::decode(report.word, Some(trailer)).with_tagged(Trailer::tagged(fields));
+        (self.heard, self.newest) = (Some(now), (report.incarnation, number));
+        let state = NodeState::decode(report.flags, Some(trailer)).with_tagged(Trailer::tagged(fields));
         Some(Update {
             returned,
             restarted,
@@ -225,7 +225,11 @@ impl Peer {
             lists_before,
             may_have_served,
             lease_changed: core::mem::replace(&mut self.leased, report.leased) != report.leased,
-            clock_apart: if now < self.prompt_until { self.clock.heard(now, trailer.clock) } else { None },
+            clock_apart: if now < self.prompt_until {
+                self.clock.record_reading(now, trailer.clock)
+            } else {
+                None
+            },
         })
     }
 

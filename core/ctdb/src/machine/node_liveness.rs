@@ -98,7 +98,7 @@ impl Daemon {
             self.keepalive.forget(pnn);
             self.links.reached(pnn);
             out.notice(Notice::NodeConnected { pnn });
-            self.say_lease_word(now, out, pnn);
+            self.send_announcement(now, out, pnn);
             self.changed = true;
             self.prompt();
             self.look_for_databases(now, out);
@@ -109,7 +109,7 @@ impl Daemon {
     #[cold]
     pub(super) fn node_dead(&mut self, now: Instant, out: Out<'_>, pnn: Pnn, cause: Cause) {
         self.links.drop_peer(&mut cx!(self, now, out), pnn);
-        self.forget_lease_word(pnn);
+        self.forget_announcement(pnn);
         let me = self.state.is_me(pnn);
         let Some(node) = self.state.node_mut(pnn) else { return };
         if node.is_connected() && !me {

@@ -104,7 +104,7 @@ impl Ctdb {
                 }
             }
             Body::Message(message) if message.srvid == SrvId::KNOWS_LEASES => {
-                self.daemon.lease_word_heard(now, out, pnn, message.data);
+                self.daemon.announcement_received(now, out, pnn, message.data);
             }
             Body::Message(message) if message.srvid == SrvId::LEASES => {
                 self.lease_message(now, out, pnn, message.data);

@@ -42,7 +42,7 @@ pub struct Policy<'a> {
     /// Where operators have moved addresses: see [`manual_moves`].
     pub manual: &'a BTreeMap<IpAddr, Member>,
     /// One more than the highest node number.
-    pub numbers: usize,
+    pub node_count: usize,
     /// Finds the number of a node by its own address, as a [`Preference`] names it.
     pub number_of: &'a dyn Fn(IpAddr) -> Option<Member>,
     /// How addresses without a preference are distributed.
@@ -80,7 +80,7 @@ impl Policy<'_> {
 
         // The board has room only for the known node numbers. If two nodes report holding an address, the last one counts, so
         // the reports are sorted to make the result independent of their order.
-        reports.retain(|(member, _)| (member.0 as usize) < self.numbers);
+        reports.retain(|(member, _)| (member.0 as usize) < self.node_count);
         reports.sort_by_key(|(member, _)| *member);
         let mut board = self.board(&reports, &pinned);
         self.spread(&mut board, offered_count);
@@ -102,7 +102,7 @@ impl Policy<'_> {
             known.merge(&report.lists().holds);
         }
 
-        let mut board = Board::new(self.numbers, known.into_iter(), self.takeover);
+        let mut board = Board::new(self.node_count, known.into_iter(), self.takeover);
         for (member, report) in reports {
             let node = member.0 as usize;
             for address in &report.lists().holds {

@@ -31,7 +31,7 @@ impl Leader {
         // Phases with short and with long periods alternate. All rounds within a period have the same seed.
         let phase = view.now.0 / LONG_PERIOD.0;
         let period = if phase.is_multiple_of(2) { SHORT_PERIOD } else { LONG_PERIOD };
-        let mut rng = Rng::new(view.now.0 / period.0, self.term.life);
+        let mut rng = Rng::new(view.now.0 / period.0, self.term.incarnation);
 
         // The goal depends on what is assigned. If the draws depended on the goal alone, the two could alternate without end.
         let mut addresses: Addresses = self.goal.iter().flatten().map(|(address, _)| *address).collect();

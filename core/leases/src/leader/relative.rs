@@ -48,26 +48,26 @@ impl Leader {
 
         for (member, node) in &mut self.nodes {
             if let Some(incarnation) = &mut node.incarnation {
-                *incarnation = map(Count::Life(*member), *incarnation);
+                *incarnation = map(Count::Incarnation(*member), *incarnation);
             }
-            node.accepted = map(Count::Order(me), node.accepted);
+            node.accepted = map(Count::Assignment(me), node.accepted);
         }
 
         // The incarnation is part of the key, so each entry has to be inserted again.
         for ((member, incarnation), mut pending) in core::mem::take(&mut self.assignments) {
             for assignment in &mut pending {
-                assignment.number = map(Count::Order(me), assignment.number);
+                assignment.number = map(Count::Assignment(me), assignment.number);
             }
-            let incarnation = map(Count::Life(member), incarnation);
+            let incarnation = map(Count::Incarnation(member), incarnation);
             self.assignments.insert((member, incarnation), pending);
         }
 
         for query in self.queries.values_mut() {
-            query.number = map(Count::Order(me), query.number);
+            query.number = map(Count::Assignment(me), query.number);
         }
 
         for revocation in &mut self.revoked {
-            revocation.incarnation = map(Count::Life(revocation.member), revocation.incarnation);
+            revocation.incarnation = map(Count::Incarnation(revocation.member), revocation.incarnation);
         }
     }
 }

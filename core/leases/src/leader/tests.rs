@@ -23,7 +23,7 @@ impl Fixture {
     fn new(voters: u32) -> Self {
         let undoes_lapses = false;
         Self {
-            leader: Leader::new(Term { number: 1, leader: ME, life: 1 }, undoes_lapses),
+            leader: Leader::new(Term { number: 1, leader: ME, incarnation: 1 }, undoes_lapses),
             voters: (0..voters).map(Member).collect(),
             grants: Grants::default(),
             lease: OwnLease::default(),
@@ -70,7 +70,7 @@ impl Fixture {
 
         let mut numbers = Vec::new();
         for message in self.poll(Instant::START) {
-            if let Message::Order { number, .. } = message {
+            if let Message::Assignment { number, .. } = message {
                 numbers.push(number);
             }
         }
@@ -82,8 +82,8 @@ impl Fixture {
 fn report(accepted: u64, holds: &[IpAddr]) -> Report {
     let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
     Report {
-        life: 1,
-        order: accepted,
+        incarnation: 1,
+        assignment: accepted,
         leased: true,
         digest: lists.digest(),
         lists: Some(Arc::new(lists)),
@@ -115,7 +115,7 @@ fn no_confirmation_is_valid_beyond_the_silence_of_a_restarted_voter() {
     let mut longest = Duration::ZERO;
     for second in 1..10 {
         for message in fixture.poll(Instant::START + Duration::from_secs(second)) {
-            if let Message::HasEnded { lasts: validity, .. } = message {
+            if let Message::ExpiryQuery { validity, .. } = message {
                 longest = longest.max(validity);
             }
         }

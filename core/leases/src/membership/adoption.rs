@@ -69,10 +69,10 @@ impl Membership {
 
         if self.is_blank() {
             // A blank node belongs to the cluster whose proposal it has accepted.
-            self.list.is_of_same_cluster(list) || list.made == self.promised
+            self.list.is_of_same_cluster(list) || list.version == self.promised
         } else if self.list.identity.is_none() && list.identity.is_some() {
             // The cluster may have got its identity while this node was down.
-            list.made > self.list.made
+            list.version > self.list.version
         } else {
             self.list.identity == list.identity || leases.plants.has(Plant::NoClusterIdentity)
         }
@@ -86,7 +86,7 @@ impl Membership {
         if self.is_cut_from(list) {
             return Some(Adoption::Restart);
         }
-        if list.made <= self.latest().made {
+        if list.version <= self.latest().version {
             return None;
         }
 
@@ -109,7 +109,7 @@ impl Membership {
 
     /// Whether this node is blank, and the staying nodes of `list` are the configured ones.
     fn is_awaited(&self, list: &NodeList) -> bool {
-        self.is_blank() && list.matches(&self.configured)
+        self.is_blank() && list.has_staying_nodes(&self.configured)
     }
 
     /// *Follow*: the sender is active under `list`, and this node's cluster is not active, or is younger.
@@ -159,7 +159,7 @@ impl Membership {
     pub(super) fn list_of_changed_file(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
         // An active node may be serving, so it first commits its list, and then changes that like any other.
         let switches = self.is_blank()
-            && !self.list.matches(&self.configured)
+            && !self.list.has_staying_nodes(&self.configured)
             && self.configured.contains(&self.me)
             && !leases.is_active(now);
         switches.then(|| NodeList::from_config(&self.configured))

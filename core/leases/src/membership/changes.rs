@@ -42,7 +42,7 @@ pub(super) struct Proposal {
 
 impl Proposal {
     pub(super) const fn version(&self) -> ListVersion {
-        self.list.made
+        self.list.version
     }
 
     /// Counts a node's acknowledgement, unless it is for another proposal.
@@ -114,7 +114,7 @@ impl Membership {
         if !self.all_configured_agree(now) {
             return None;
         }
-        if !self.list.matches(&self.configured) {
+        if !self.list.has_staying_nodes(&self.configured) {
             return self.list_with_marked_nodes(now, leases);
         }
         if self.awaits_pair() {
@@ -128,7 +128,7 @@ impl Membership {
         };
 
         // Rule 3: a leader's first list changes no vote.
-        let has_own_list = self.list.made.term == leases.term();
+        let has_own_list = self.list.version.term == leases.term();
         if has_own_list { Some(changed) } else { Some(self.list.clone()) }
     }
 
@@ -218,7 +218,7 @@ impl Membership {
         let term = leases.term();
         let latest = self.latest_version();
         let number = if latest.term == term { latest.number.saturating_add(1) } else { 0 };
-        list.made = ListVersion { term, number };
+        list.version = ListVersion { term, number };
         list.ensure_identity();
 
         self.proposal = Some(Proposal { list: list.clone(), acknowledged_by: SortedSet::new(), since: now });
@@ -240,7 +240,7 @@ impl Membership {
         for node in self.yet_to_acknowledge(proposal) {
             if node != self.me {
                 let list = Box::new(proposal.list.clone());
-                out.push(Effect::Tell(node, Message::Nodes { list, in_use: false }));
+                out.push(Effect::SendToAddress(node, Message::NodeList { list, is_committed: false }));
             }
         }
     }
@@ -356,13 +356,14 @@ impl Membership {
 
     /// The digest of another configuration that the cluster should follow instead of this node's, if there is one.
     fn prevailing_configuration(&self, now: Instant) -> Option<u32> {
-        if !self.peers.values().any(|peer| self.is_other_configuration(peer.advertisement.configured)) {
+        if !self.peers.values().any(|peer| self.is_other_configuration(peer.advertisement.configured_digest))
+        {
             return None;
         }
 
         // A leader that can go on does so. Otherwise it and a majority of leaving nodes would take turns for ever.
         let can_go_on = self.all_configured_agree(now)
-            && (self.list.matches(&self.configured) || self.majority_agrees(now));
+            && (self.list.has_staying_nodes(&self.configured) || self.majority_agrees(now));
         if can_go_on {
             return None;
         }

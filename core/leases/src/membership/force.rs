@@ -87,10 +87,10 @@ impl Membership {
         let me = list.admit(self.me);
         list.force(|entry| entry.address == self.me || (entry.votes && self.will_follow(now, entry.address)));
 
-        let latest_term = list.made.term.max(self.promised.term).max(leases.term());
+        let latest_term = list.version.term.max(self.promised.term).max(leases.term());
         let number = first_term(latest_term.number, unix_seconds, me);
-        let term = Term { number, leader: me, life: leases.incarnation };
-        list.made = ListVersion { term, number: 0 };
+        let term = Term { number, leader: me, incarnation: leases.incarnation };
+        list.version = ListVersion { term, number: 0 };
         list.ensure_identity();
 
         self.activate(now, list, Adoption::Restart, leases, out);
@@ -124,7 +124,7 @@ impl Membership {
         let own_generation = self.list.generation();
         let sender_is_later = self.peer(now, host).is_some_and(|peer| peer.generation > own_generation);
         let list_is_later =
-            matches!(message, Message::Nodes { list, .. } if list.generation() > own_generation);
+            matches!(message, Message::NodeList { list, .. } if list.generation() > own_generation);
         sender_is_later || list_is_later
     }
 }

@@ -106,7 +106,7 @@ impl Membership {
         if node == self.me {
             return Some(self.configured_digest);
         }
-        self.peer(now, node).map(|peer| peer.advertisement.configured)
+        self.peer(now, node).map(|peer| peer.advertisement.configured_digest)
     }
 
     /// Whether a node runs with a configuration that names other nodes than this node's does.

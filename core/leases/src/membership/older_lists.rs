@@ -57,7 +57,7 @@ impl Membership {
     pub(super) fn is_cut_from(&self, whole: &NodeList) -> bool {
         let own_length = self.list.iter().count();
         self.is_in_doubt
-            && whole.made == self.list.made
+            && whole.version == self.list.version
             && whole.iter().count() > own_length
             && whole.iter().take(own_length).eq(self.list.iter())
     }

@@ -104,7 +104,7 @@ impl Membership {
         // A removed node receives no heartbeats, and must not conclude from that that the quorum is lost.
         let sender_is_removed = list.is_of_same_cluster(&self.list) && list.find(from).is_none();
         if sender_is_removed && leases.is_active(now) {
-            out.push(Effect::Tell(from, Message::ServedElsewhere { by_sender: true }));
+            out.push(Effect::SendToAddress(from, Message::ServedElsewhere { by_sender: true }));
         }
     }
 }

@@ -74,7 +74,7 @@ impl Membership {
         // The leases handle a conflict over this node's own addresses. This one is over those of its peers.
         if leases.peers.any_holds(now, leases.timing.lease, &report.lists().holds) {
             if self.prevails_over(now, from, sender.list_name) {
-                out.push(Effect::Tell(from, Message::Over { life: report.life }));
+                out.push(Effect::SendToAddress(from, Message::Revoked { incarnation: report.incarnation }));
             }
             return;
         }
@@ -82,7 +82,7 @@ impl Membership {
         // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile.
         let sender_has_no_cluster = sender.advertisement.founded == 0;
         if sender_has_no_cluster && self.hears_own_majority(now) && !leases.defers_to_foreign_list(now) {
-            out.push(Effect::Tell(from, Message::ServedElsewhere { by_sender: true }));
+            out.push(Effect::SendToAddress(from, Message::ServedElsewhere { by_sender: true }));
         }
     }
 

@@ -62,7 +62,7 @@ impl Membership {
         let list = self.list_to_store(leases);
         self.storage.dirty = false;
         self.storage.writing = Some(list.name());
-        out.push(Effect::Keep(Box::new(list)));
+        out.push(Effect::StoreList(Box::new(list)));
     }
 
     /// The committed list, with the promise if that is later.
@@ -72,7 +72,7 @@ impl Membership {
             Some(accepted) if leases.plants.has(Plant::ProposalCountsAtAStart) => accepted.list.clone(),
             _ => self.list.clone(),
         };
-        if self.promised > list.made {
+        if self.promised > list.version {
             list.promised = self.promised;
         }
         list

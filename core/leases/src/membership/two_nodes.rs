@@ -35,7 +35,7 @@ use crate::{Leases, Member, Plant};
 /// Whether the node `me` follows the two-node rule under a list.
 pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
     // A list that was stored in format 1 or 2 does not state the rule, and leaves it to the configuration.
-    let is_configured_pair = list.two_node_rule.is_none() && list.is_pair_of(configured);
+    let is_configured_pair = list.two_node_rule.is_none() && list.has_two_voters(configured);
     list.is_voter(me) && (list.is_pair() || is_configured_pair)
 }
 
@@ -96,7 +96,9 @@ impl Membership {
 impl Membership {
     /// Whether two voters still need each other although the configuration names only them.
     pub(super) fn awaits_pair(&self) -> bool {
-        !self.is_pair && self.list.is_pair_of(&self.configured) && self.list.matches(&self.configured)
+        !self.is_pair
+            && self.list.has_two_voters(&self.configured)
+            && self.list.has_staying_nodes(&self.configured)
     }
 
     /// Whether the two-node rule applies, but the committed list is of a release that did not state it.
@@ -108,21 +110,21 @@ impl Membership {
     pub(super) fn is_pair_under(&self, next: &NodeList, leases: &Leases) -> bool {
         if next.has_same_voters(&self.list) {
             // Lowering the quorum is a change, and a leader's first list makes none.
-            let has_own_list = self.list.made.term == leases.term();
+            let has_own_list = self.list.version.term == leases.term();
             return self.is_pair || (self.awaits_pair() && has_own_list);
         }
 
         // A single voter becomes a pair in one step: it leaves no majority behind, and the node that it promotes has to
         // acknowledge the list.
         let begins_at_once = self.list.voters().count() == 1 || leases.plants.has(Plant::PairBeginsAtOnce);
-        begins_at_once && next.is_pair_of(&self.configured)
+        begins_at_once && next.has_two_voters(&self.configured)
     }
 
     /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
     /// includes the time from the acknowledgement of the list of two voters to its commit.
     pub(super) fn hasten_pair(&mut self) {
         let has_accepted_two_voters =
-            self.accepted.as_ref().is_some_and(|accepted| accepted.list.is_pair_of(&self.configured));
+            self.accepted.as_ref().is_some_and(|accepted| accepted.list.has_two_voters(&self.configured));
         if self.awaits_pair() || (!self.is_pair && has_accepted_two_voters) {
             self.polled_at = Instant::START;
         }
@@ -193,7 +195,7 @@ impl Membership {
 
     /// Rule 3: when this node's lease ends at the latest under `next`; `None` unless another node has ended its pair.
     pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
-        let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.made);
+        let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.version);
         if !self.grows_pair(next) || is_own_commit || leases.plants.has(Plant::LatePartnerKeepsItsLease) {
             return None;
         }
@@ -221,7 +223,7 @@ impl Membership {
     /// addresses by now, so the lease that this node has granted itself must not run on.
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
-        let is_own_list = next.get(next.made.term.leader).is_some_and(|leader| leader.address == self.me);
+        let is_own_list = next.get(next.version.term.leader).is_some_and(|leader| leader.address == self.me);
         if !is_apart || is_own_list || next.has_same_voters(&self.list) {
             return false;
         }

@@ -29,7 +29,7 @@ fn addresses() -> impl Strategy<Value = Addresses> {
 
 prop_compose! {
     fn term()(number in 0..9_u64, leader in member(), incarnation in any::<u64>()) -> Term {
-        Term { number, leader, life: incarnation }
+        Term { number, leader, incarnation }
     }
 }
 
@@ -68,7 +68,7 @@ prop_compose! {
     ) -> Report {
         let digest = lists.digest();
         let lists = includes_lists.then(|| Arc::new(lists));
-        Report { life: incarnation, order: assignment, leased, hears, reaches, word: flags, digest, lists }
+        Report { incarnation, assignment, leased, hears, reaches, flags, digest, lists }
     }
 }
 
@@ -88,17 +88,17 @@ prop_compose! {
     ) -> Message {
         let duration = Duration(other_number);
         let one_of_each_kind = [
-            Message::Heartbeat { number, asks: duration, term, report: report.clone(), shuns: excluded },
-            Message::Answer { number, life: incarnation, term, knows: other_number },
-            Message::Over { life: incarnation },
-            Message::HasEnded { of: node, number, term, lasts: duration },
-            Message::Ended { of: node, number, term },
-            Message::Candidate { term, real: flag, reaches },
-            Message::Vote { term, real: flag, report },
+            Message::Heartbeat { number, requested: duration, term, report: report.clone(), excluded },
+            Message::Grant { number, incarnation, term, known_digest: other_number },
+            Message::Revoked { incarnation },
+            Message::ExpiryQuery { node, number, term, validity: duration },
+            Message::ExpiryConfirmation { node, number, term },
+            Message::Candidate { term, is_binding: flag, reaches },
+            Message::Vote { term, is_binding: flag, report },
             Message::Resigned { term, successor },
             Message::ServedElsewhere { by_sender: flag },
-            Message::Gone { of: node, life: incarnation, term },
-            Message::Order { term, life: incarnation, answers: other_number, number, addresses },
+            Message::Revocation { node, incarnation, term },
+            Message::Assignment { term, incarnation, granted_heartbeat: other_number, number, addresses },
         ];
         kind.get(&one_of_each_kind).clone()
     }

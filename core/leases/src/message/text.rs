@@ -14,15 +14,15 @@ const NAMED_MAX: usize = 4;
 pub fn describe(message: &Message) -> String {
     match message {
         Message::Heartbeat { number, report, .. } => describe_heartbeat(*number, report),
-        Message::Answer { number: 0, .. } => "grant denied".into(),
-        Message::Answer { number, .. } => format!("grant {number}"),
-        Message::Over { .. } => "your lease is revoked".into(),
-        Message::HasEnded { of: node, .. } => format!("has the grant to node {} expired?", node.0),
-        Message::Ended { of: node, .. } => format!("the grant to node {} has expired", node.0),
-        Message::Candidate { term, real: is_binding, .. } => {
+        Message::Grant { number: 0, .. } => "grant denied".into(),
+        Message::Grant { number, .. } => format!("grant {number}"),
+        Message::Revoked { .. } => "your lease is revoked".into(),
+        Message::ExpiryQuery { node, .. } => format!("has the grant to node {} expired?", node.0),
+        Message::ExpiryConfirmation { node, .. } => format!("the grant to node {} has expired", node.0),
+        Message::Candidate { term, is_binding, .. } => {
             format!("{} request for term {}", vote_name(*is_binding), term.number)
         }
-        Message::Vote { term, real: is_binding, .. } => {
+        Message::Vote { term, is_binding, .. } => {
             format!("{} for term {}", vote_name(*is_binding), term.number)
         }
         Message::Resigned { successor: None, .. } => "leader steps down".into(),
@@ -30,19 +30,19 @@ pub fn describe(message: &Message) -> String {
             format!("leader steps down for node {}", successor.0)
         }
         // A revocation with the zero term comes from no leader: it is the guard's notice that its daemon has died.
-        Message::Gone { of: node, term, .. } if *term == Term::default() => {
+        Message::Revocation { node, term, .. } if *term == Term::default() => {
             format!("the daemon of node {} has ended", node.0)
         }
-        Message::Gone { of: node, .. } => format!("the lease of node {} is revoked", node.0),
+        Message::Revocation { node, .. } => format!("the lease of node {} is revoked", node.0),
         Message::ServedElsewhere { .. } => "nodes with another node list are serving".into(),
-        Message::Order { addresses: assigned, .. } => {
+        Message::Assignment { addresses: assigned, .. } => {
             format!("assign {}", addresses(assigned.iter().copied()))
         }
-        Message::Nodes { list, in_use: is_committed } => {
+        Message::NodeList { list, is_committed } => {
             let state = if *is_committed { "committed" } else { "proposed" };
             format!("{state} node list, voters {}", addresses(list.voter_addresses()))
         }
-        Message::Kept { .. } => "node list stored".into(),
+        Message::ListStored { .. } => "node list stored".into(),
     }
 }
 

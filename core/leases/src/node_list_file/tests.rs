@@ -163,8 +163,8 @@ fn a_later_format_may_add_fields_before_the_checksum() {
 fn a_version_is_a_term_and_a_count() {
     let list = parse_valid("made 1 2 3 4\n0 10.0.0.1 votes stays\n");
 
-    let term = Term { number: 1, leader: Member(2), life: 3 };
-    assert_eq!(list.made, ListVersion { term, number: 4 });
+    let term = Term { number: 1, leader: Member(2), incarnation: 3 };
+    assert_eq!(list.version, ListVersion { term, number: 4 });
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn format_2_has_the_identity_and_the_promise() {
     let list = parse_valid(FORCED);
 
     assert_eq!(list.identity, Some(Identity { founded: 12, first_list: 905 }));
-    assert_eq!(list.promised.term, Term { number: 4, leader: Member(1), life: 22 });
+    assert_eq!(list.promised.term, Term { number: 4, leader: Member(1), incarnation: 22 });
 }
 
 #[test]
@@ -234,7 +234,7 @@ proptest! {
     ) {
         let nodes: Vec<IpAddr> = hosts.iter().map(|host| [10, 0, 0, *host].into()).collect();
         let mut list = NodeList::from_config(&nodes);
-        list.made.term.life = incarnation;
+        list.version.term.incarnation = incarnation;
 
         prop_assert_eq!(parse(&write(&list)).ok(), Some(list));
     }

@@ -142,7 +142,7 @@ impl Deriver {
     }
 
     fn message(&mut self, at: u64, peer: IpAddr, envelope: &Envelope, events: &mut Vec<Event>) {
-        if let Message::Answer { number: 1.., .. } = envelope.message {
+        if let Message::Grant { number: 1.., .. } = envelope.message {
             self.granted_until = at.saturating_add(self.outline.lease);
         }
         let Message::Heartbeat { term, report, .. } = &envelope.message else { return };
@@ -235,7 +235,7 @@ pub(super) fn from_start(part: &Part<'_>) -> Option<Vec<Event>> {
     for (_, record) in records(part.frames).take_while(|_| part.first == 0) {
         if let Record::Datagram { from, bytes, .. } = record
             && let Ok(envelope) = Message::decode(bytes)
-            && let Message::Heartbeat { asks, report, .. } = envelope.message
+            && let Message::Heartbeat { requested: asks, report, .. } = envelope.message
         {
             peers.entry(envelope.from.0).or_insert(from.ip().to_canonical());
             addresses.extend(report.lists().offers.iter().copied());

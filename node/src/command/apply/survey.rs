@@ -172,7 +172,7 @@ impl Survey {
     /// The cluster's latest node list; none if it has yet to be founded.
     pub(super) fn current_list(&self) -> Option<NodeList> {
         let own = self.hosts.iter().filter(|(node, _)| !self.is_foreign(**node));
-        own.filter_map(|(node, host)| host.list_in_use(*node)).max_by_key(|list| list.made)
+        own.filter_map(|(node, host)| host.list_in_use(*node)).max_by_key(|list| list.version)
     }
 
     /// The nodes that `wanted` omits, also those whose removal an earlier run has not finished.

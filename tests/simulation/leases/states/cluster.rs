@@ -164,11 +164,11 @@ impl Cluster {
         }
         match event {
             Event::Arrives { from, message } => {
-                self.give(setting, node, Input::Heard(Member(from as u32), message));
+                self.give(setting, node, Input::Received(Member(from as u32), message));
             }
             Event::TakenOff(address) => {
                 host.on.remove(&address);
-                self.give(setting, node, Input::TakenOff(address));
+                self.give(setting, node, Input::Released(address));
             }
             Event::Buried => host.on.clear(),
             Event::Mended(from) => drop(host.deaf_to.remove(&from)),
@@ -186,8 +186,8 @@ impl Cluster {
                     me: Member(node as u32),
                     voters: (0..3).map(Member).collect(),
                     timing: setting.timing,
-                    life: host.life,
-                    pairs: false,
+                    incarnation: host.life,
+                    two_node_rule: false,
                     plants: setting.plants,
                 };
                 let part = host.part.insert(Leases::new(config, host.clock));
@@ -262,17 +262,17 @@ impl Cluster {
                         self.send(node, to, message.clone());
                     }
                 }
-                Effect::PutOn(address) => {
+                Effect::Acquire(address) => {
                     self.nodes[node].on.insert(address);
                     self.twice |= self.nodes.iter().filter(|node| node.on.contains(&address)).count() > 1;
-                    self.give(setting, node, Input::IsOn(address));
+                    self.give(setting, node, Input::Acquired(address));
                 }
                 // It answers until the fence closes.
-                Effect::TakeOff(address)
+                Effect::Release(address)
                     if self.nodes[node].part.as_ref().is_some_and(|it| it.keeps(address)) => {}
-                Effect::TakeOff(address) => self.after(TAKES_OFF, node, Event::TakenOff(address)),
+                Effect::Release(address) => self.after(TAKES_OFF, node, Event::TakenOff(address)),
                 // Only a node that changes its list of nodes says these.
-                Effect::Tell(..) | Effect::Keep(_) => {}
+                Effect::SendToAddress(..) | Effect::StoreList(_) => {}
                 Effect::HoldUntil(end) => {
                     // The fence does not open for what is kept.
                     let Node { part, on, guard, .. } = &mut self.nodes[node];
@@ -303,7 +303,9 @@ fn choose(setting: &Setting, part: &Leases, wish: Option<usize>, now: Instant) -
     for address in addresses(setting) {
         let held = part.holders().find(|(_, has)| has.contains(&address)).map(|(member, _)| member);
         let has_kept = |member: &Member| match part.report_of(*member) {
-            Some(report) => report.leased && report.order == 0 && report.lists().leaving.contains(&address),
+            Some(report) => {
+                report.leased && report.assignment == 0 && report.lists().leaving.contains(&address)
+            }
             None => false,
         };
         let kept = part.voters().iter().copied().find(has_kept).filter(|_| setting.keeps.is_some());

@@ -42,7 +42,7 @@ impl Cluster {
 
     fn renumber(&mut self, new: &mut dyn FnMut(Count, u64) -> u64) {
         for (at, node) in self.nodes.iter_mut().enumerate() {
-            node.life = new(Count::Life(Member(at as u32)), node.life);
+            node.life = new(Count::Incarnation(Member(at as u32)), node.life);
             if let Some(part) = &mut node.part {
                 part.renumber(new);
             }

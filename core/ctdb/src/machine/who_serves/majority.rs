@@ -59,7 +59,8 @@ impl Quorum {
         let (me, voters) = (member(daemon.state.own()), voters_of(&daemon.state).collect());
         let life = daemon.state.time_of_day.saturating_add_unsigned(now.0).unsigned_abs();
         let plants = daemon.config.lease_plants;
-        let mut leases = Leases::new(Config { me, voters, timing, life, pairs: false, plants }, now);
+        let mut leases =
+            Leases::new(Config { me, voters, timing, incarnation: life, two_node_rule: false, plants }, now);
         // What a former run left here goes before this node says that it has nothing.
         let held = |address: &IpAddr| daemon.kernel.holds(*address);
         let left: Vec<IpAddr> = daemon.addresses.iter().map(Entry::address).filter(held).collect();
@@ -125,7 +126,7 @@ impl Quorum {
 
     /// For how long another node has said nothing.
     pub(in super::super) fn silence(&self, now: Instant, pnn: Pnn) -> Option<Duration> {
-        self.leases.silence(now, member(pnn))
+        self.leases.time_since_contact(now, member(pnn))
     }
 
     /// After so long without a heartbeat others no longer wait for a node.
@@ -333,7 +334,7 @@ impl Quorum {
                 .any(|pnn| daemon.state.is_connected(pnn) && self.paths.seems_obsolete(pnn))
             && daemon.timers.at(Wake::TakeoverRunsOn).is_none()
             && !daemon.addresses.iter().any(Entry::is_changing);
-        let by_ctdb = daemon.goes_by_ctdb(now, via.out, self.leases.voters(), leased, calm);
+        let by_ctdb = daemon.update_rules(now, via.out, self.leases.voters(), leased, calm);
         if was || by_ctdb {
             let here = |entry: &&Entry| entry.is_held() || daemon.kernel.holds(entry.address());
             let has = daemon.addresses.iter().filter(here).map(Entry::address).collect();
@@ -360,10 +361,10 @@ impl Quorum {
             self.releases.record(via.now, from, &said.message, releasing, known, timing.lease);
             via.daemon.poll_takes(via.now, via.out, &self.releases);
         }
-        if let Message::Heartbeat { asks, .. } = said.message {
+        if let Message::Heartbeat { requested: asks, .. } = said.message {
             via.daemon.lease_words.note_request(via.now, from, asks);
         }
-        self.input(via, Input::Heard(said.from, said.message));
+        self.input(via, Input::Received(said.from, said.message));
         // What it has is what the tools are told.
         if let Some(report) = self.leases.report_of(said.from).filter(|_| says) {
             via.daemon.note_report(from, report);
@@ -474,13 +475,13 @@ impl Quorum {
             match effect {
                 Effect::Send(to, message) => self.send(via, &message, |pnn| member(pnn) == to),
                 Effect::SendAll(message) => self.send(via, &message, |_| true),
-                Effect::PutOn(address) | Effect::TakeOff(address) => {
-                    via.daemon.rules.set_leased(address, matches!(effect, Effect::PutOn(_)));
+                Effect::Acquire(address) | Effect::Release(address) => {
+                    via.daemon.rules.set_leased(address, matches!(effect, Effect::Acquire(_)));
                     via.daemon.reconciler.mark(address);
                 }
                 Effect::HoldUntil(_) => {}
                 // Only a `Membership` has these, and the nodes file takes its place here.
-                Effect::Tell(..) | Effect::Keep(_) => {}
+                Effect::SendToAddress(..) | Effect::StoreList(_) => {}
             }
         }
     }
@@ -521,7 +522,7 @@ impl Daemon {
 
     /// This node is one of two that serve by CTDB's rules: nodes with a longer nodes file wait meanwhile.
     fn leases_heard_by_two(&mut self, now: Instant, out: Out<'_>, peer: SocketAddr, message: &Message) {
-        let Message::Heartbeat { report, asks, .. } = message else { return };
+        let Message::Heartbeat { report, requested: asks, .. } = message else { return };
         let known = |address: &IpAddr| self.addresses.get(*address).is_some();
         let is_ours = |all: &Addresses| all.is_empty() || all.iter().any(known);
         if *asks >= EXTERNAL_GRANT || !is_ours(&report.lists().holds) || !is_ours(&report.lists().offers) {
@@ -539,7 +540,7 @@ impl Daemon {
 
     /// This node goes by CTDB's rules, and nodes with another nodes file by leases: what those serve it gives up.
     fn yield_to_leases(&mut self, now: Instant, out: Out<'_>, at: IpAddr, message: &Message) {
-        let Message::Heartbeat { report, asks, .. } = message else { return };
+        let Message::Heartbeat { report, requested: asks, .. } = message else { return };
         let (holds, entry) = (&report.lists().holds, |address: &IpAddr| self.addresses.get(*address));
         if *asks >= EXTERNAL_GRANT || !holds.iter().any(|address| entry(address).is_some()) {
             return;

@@ -61,7 +61,7 @@ impl Daemon {
             self.cancel_waiting_take(address);
             if places.is_empty() {
                 self.has_left(now, out, address);
-                return Some(Input::TakenOff(address));
+                return Some(Input::Released(address));
             }
             if self.addresses.hush(&mut cx!(self, now, out), address) {
                 out.notice(Notice::Releasing { address });
@@ -82,7 +82,7 @@ impl Daemon {
             }
             Then::Present => {
                 self.has_come(now, out, address, &to);
-                Some(Input::IsOn(address))
+                Some(Input::Acquired(address))
             }
         }
     }

@@ -134,7 +134,7 @@ impl Daemon {
         Policy {
             preferences: &[],
             manual: &pinned,
-            numbers: self.state.nodes.len(),
+            node_count: self.state.nodes.len(),
             number_of: &|node| self.state.find(node).map(member),
             algorithm: Algorithm::from_tunable(tunables.ip_alloc_algorithm()),
             takeover: !tunables.no_ip_takeover(),

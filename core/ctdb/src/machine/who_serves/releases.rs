@@ -104,17 +104,17 @@ impl PeerReleases {
         known: Option<&Report>,
         lease: Duration,
     ) {
-        let Message::Heartbeat { number, asks, report, .. } = message else { return };
+        let Message::Heartbeat { number, requested: asks, report, .. } = message else { return };
         if let Some(last) = self.0.get(&from)
             && now < last.valid_until
-            && (report.life, *number) <= (last.incarnation, last.number)
+            && (report.incarnation, *number) <= (last.incarnation, last.number)
         {
             return;
         }
 
         let known = known.filter(|known| known.digest == report.digest);
         let heartbeat = Heartbeat {
-            incarnation: report.life,
+            incarnation: report.incarnation,
             number: *number,
             valid_until: now + lease.min(*asks),
             lists: report.lists.clone().or_else(|| known?.lists.clone()),
@@ -147,7 +147,13 @@ mod tests {
     fn heartbeat(number: u64, holds: &[IpAddr]) -> Message {
         let lists = Lists { holds: holds.iter().copied().collect(), ..Lists::default() };
         let report = Report { digest: lists.digest(), lists: Some(Arc::new(lists)), ..Report::default() };
-        Message::Heartbeat { number, asks: LEASE, term: Term::default(), report, shuns: Members::default() }
+        Message::Heartbeat {
+            number,
+            requested: LEASE,
+            term: Term::default(),
+            report,
+            excluded: Members::default(),
+        }
     }
 
     fn only(addresses: &[IpAddr]) -> Releasing {

@@ -12,7 +12,7 @@ const ONLY_VOTES: u64 = 1 << 33;
 
 /// Whether a node has come as far as a start waits for: it has a lease and could serve something.
 pub(in super::super) fn has_arrived(report: &Report) -> bool {
-    report.leased && (report.word & ONLY_VOTES != 0 || !report.lists().offers.is_empty())
+    report.leased && (report.flags & ONLY_VOTES != 0 || !report.lists().offers.is_empty())
 }
 
 impl Daemon {
@@ -27,7 +27,7 @@ impl Daemon {
     pub(in super::super) fn note_report(&mut self, from: Pnn, report: &Report) {
         let lists = report.lists();
         let known = (report.digest, self.addresses.changes());
-        if self.lease_words.noted(from) != Some(known) {
+        if self.lease_words.processed_report(from) != Some(known) {
             if lists.coming.is_empty() {
                 self.addresses.heard_of(from, &lists.holds);
             } else {
@@ -37,9 +37,9 @@ impl Daemon {
             }
             let served = lists.holds.iter().copied().filter(|address| !lists.coming.contains(address));
             self.reallocation.heard_of(from, served.filter(|address| self.addresses.get(*address).is_none()));
-            self.lease_words.note(from, (report.digest, self.addresses.changes()));
+            self.lease_words.set_processed_report(from, (report.digest, self.addresses.changes()));
         }
-        if report.word & STARTED != 0 {
+        if report.flags & STARTED != 0 {
             self.placement.failback.set_started();
         }
     }

@@ -15,7 +15,7 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
-use standin_leases::clock_rate::{ClockRate, SAID_EVERY};
+use standin_leases::clock_rate::{ClockRate, READING_INTERVAL};
 use standin_leases::timing::{EXTERNAL_GRANT, Timing};
 
 use super::super::super::notice::Notice;
@@ -319,12 +319,12 @@ impl LeaseWords {
     }
 
     /// The last report of a node's addresses that this node has processed. An equal one can be skipped.
-    pub(in super::super) fn noted(&self, pnn: Pnn) -> Option<ReportVersion> {
+    pub(in super::super) fn processed_report(&self, pnn: Pnn) -> Option<ReportVersion> {
         self.peers.get(&pnn).and_then(|peer| peer.noted)
     }
 
     /// Records that this node has processed a report of a node's addresses.
-    pub(in super::super) fn note(&mut self, pnn: Pnn, version: ReportVersion) {
+    pub(in super::super) fn set_processed_report(&mut self, pnn: Pnn, version: ReportVersion) {
         self.peers.entry(pnn).or_default().noted = Some(version);
     }
 
@@ -341,7 +341,7 @@ impl Daemon {
     }
 
     /// Sends this node's announcement to a node that has just connected.
-    pub(in super::super) fn say_lease_word(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
+    pub(in super::super) fn send_announcement(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
         if self.knows_leases() {
             self.lease_words.peers.entry(to).or_default().connected_since = Some(now);
             self.tell(out, to, &self.lease_words.message(now));
@@ -359,7 +359,13 @@ impl Daemon {
     }
 
     /// Handles another node's announcement. [`LeaseWords::message`] has the format; all but the flags is optional.
-    pub(in super::super) fn lease_word_heard(&mut self, now: Instant, out: Out<'_>, from: Pnn, data: &[u8]) {
+    pub(in super::super) fn announcement_received(
+        &mut self,
+        now: Instant,
+        out: Out<'_>,
+        from: Pnn,
+        data: &[u8],
+    ) {
         if !self.knows_leases() {
             return;
         }
@@ -373,7 +379,7 @@ impl Daemon {
 
         // Leases are safe only while the clocks run at nearly the same rate.
         if let Some(clock) = data.get(CLOCK_OFFSET..).and_then(<[u8]>::first_chunk)
-            && let Some(millionths) = sender.clock.heard(now, u64::from_le_bytes(*clock))
+            && let Some(millionths) = sender.clock.record_reading(now, u64::from_le_bytes(*clock))
         {
             out.notice(Notice::ClockApart { pnn: from, millionths });
         }
@@ -401,7 +407,7 @@ impl Daemon {
     }
 
     /// Forgets what a node has shown on a connection that has closed. It may come back as another program.
-    pub(in super::super) fn forget_lease_word(&mut self, pnn: Pnn) {
+    pub(in super::super) fn forget_announcement(&mut self, pnn: Pnn) {
         if let Some(peer) = self.lease_words.peers.get_mut(&pnn) {
             peer.connected_since = None;
             peer.announcement = None;
@@ -414,7 +420,7 @@ impl Daemon {
     ///
     /// It switches to CTDB's rules if the cluster is [mixed](LeaseWords::is_mixed) or too small. It switches to leases once
     /// they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that no address is moving.
-    pub(in super::super) fn goes_by_ctdb(
+    pub(in super::super) fn update_rules(
         &mut self,
         now: Instant,
         out: Out<'_>,
@@ -473,7 +479,7 @@ impl Daemon {
     /// Broadcasts this node's announcement if it has changed, or if a repetition is due.
     fn announce(&mut self, now: Instant, out: Out<'_>, announcement: Announcement) {
         let has_changed = announcement != self.lease_words.own;
-        let is_due = now.since(self.lease_words.broadcast_at) >= SAID_EVERY;
+        let is_due = now.since(self.lease_words.broadcast_at) >= READING_INTERVAL;
         if has_changed || is_due {
             self.lease_words.own = announcement;
             self.lease_words.broadcast_at = now;

@@ -51,7 +51,7 @@ impl Known {
 
     /// Whether this list was stored in format 1, without an identity, so that a later one counts as its cluster's.
     pub(crate) fn is_upgraded_by(&self, other: &Self) -> bool {
-        self.list.is_committed() && self.list.founded().is_none() && other.list.made > self.list.made
+        self.list.is_committed() && self.list.founded().is_none() && other.list.version > self.list.version
     }
 }
 
@@ -216,7 +216,7 @@ impl Lists {
             let rank = |branch: &usize| (self.branches[*branch].file.is_some(), self.branches[*branch].head);
             return twins.max_by_key(rank).ok_or(Assumption::NodeList);
         }
-        let leader = list.get(list.made.term.leader).and_then(|entry| layout.host_at(entry.address));
+        let leader = list.get(list.version.term.leader).and_then(|entry| layout.host_at(entry.address));
         let parent =
             &self.known[leader.and_then(|leader| self.get(leader).last).ok_or(Assumption::NodeList)?];
         let head = self.head(parent.branch);

@@ -124,7 +124,7 @@ impl Membership {
         };
         let first =
             || hosts.running.iter().find_map(|host| lists.of(host)).filter(|_| self.possible.is_empty());
-        if let Some(current) = active().max_by_key(|known| known.list.made).or_else(first) {
+        if let Some(current) = active().max_by_key(|known| known.list.version).or_else(first) {
             let had_rival =
                 std::mem::replace(&mut self.has_rival, active().any(|other| !other.continues(current)));
             let (branch, founded) =

@@ -29,7 +29,7 @@ pub(super) struct Adoptions {
 fn is_cut_from(part: &NodeList, whole: &NodeList) -> bool {
     let count = part.iter().count();
     part.is_committed()
-        && part.made == whole.made
+        && part.version == whole.version
         && count < whole.iter().count()
         && whole.iter().take(count).eq(part.iter())
 }

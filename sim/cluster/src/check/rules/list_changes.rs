@@ -41,7 +41,7 @@ struct Sender {
 /// Whether two voters that need each other stay, and no other node is listed to stay.
 fn begins_pair(old: &NodeList, new: &NodeList) -> bool {
     let voters: Vec<_> = old.voter_addresses().collect();
-    !old.is_pair() && voters.len() == 2 && old.matches(&voters) && new.iter().eq(old.iter())
+    !old.is_pair() && voters.len() == 2 && old.has_staying_nodes(&voters) && new.iter().eq(old.iter())
 }
 
 /// Why `new` may not follow `old`.
@@ -53,12 +53,12 @@ fn wrong_step(old: &NodeList, new: &NodeList) -> Option<&'static str> {
     let is_joining = old.iter().any(|(_, entry)| entry.stays && !entry.votes);
     let still_lost = old.lost().filter(|member| new.get(*member).is_some_and(|entry| !entry.votes));
     Some(match () {
-        () if new.made <= old.made => "has no later version",
+        () if new.version <= old.version => "has no later version",
         () if new.founded().is_none() || old.founded().is_some() && !new.is_of_same_cluster(old) => {
             "lacks the cluster's identity"
         }
         () if changes > 1 => "changes more than one vote",
-        () if changes > 0 && new.made.term != old.made.term => {
+        () if changes > 0 && new.version.term != old.version.term => {
             "changes a vote, although it is this leader's first"
         }
         () if promoted().any(|member| old.get(member).is_none_or(|entry| !entry.stays)) => {
@@ -73,7 +73,7 @@ fn wrong_step(old: &NodeList, new: &NodeList) -> Option<&'static str> {
         () if !new.lost().eq(still_lost) => "misstates which nodes a forced quorum has lost",
         () if new.is_pair() && old.voters().count() > 2 => "begins a pair while a third node may still vote",
         () if old.is_pair() && changes == 0 && !new.is_pair() => "ends a pair without changing its voters",
-        () if new.made.term == old.made.term && new.iter().eq(old.iter()) && !begins_pair(old, new) => {
+        () if new.version.term == old.version.term && new.iter().eq(old.iter()) && !begins_pair(old, new) => {
             "changes nothing"
         }
         () => return None,
@@ -97,14 +97,14 @@ fn lacking_consent(seen: &Observer, sent: &Sent<'_>, old: &NodeList, new: &NodeL
     let objectors = old.voter_addresses().filter(|node| objects(*node)).count();
     Some(match () {
         // The same input has completed a reload, which the observer has yet to see.
-        () if *configured != it.file.nodes && new.matches(configured) => return None,
-        () if !new.matches(&it.file.nodes) => "does not lead to the nodes of its file",
+        () if *configured != it.file.nodes && new.has_staying_nodes(configured) => return None,
+        () if !new.has_staying_nodes(&it.file.nodes) => "does not lead to the nodes of its file",
         () if it.file.nodes.iter().any(|node| old.find(*node).is_some() && objects(*node))
             && seen.lists.get(leader).since <= from =>
         {
             "names a running node with another file"
         }
-        () if !old.matches(&it.file.nodes) && objectors * 2 >= old.voters().count() => {
+        () if !old.has_staying_nodes(&it.file.nodes) && objectors * 2 >= old.voters().count() => {
             "no majority has in its file"
         }
         () => return None,
@@ -129,7 +129,7 @@ fn may_commit(seen: &Observer, leader: HostId, [old, new]: [&NodeList; 2], ackno
 fn has_stored(disk: &Disk, version: ListVersion) -> bool {
     let bytes = disk.read(host::NODE_LIST).unwrap_or_default();
     let wanted =
-        [version.term.number, version.term.leader.0.into(), version.term.life, version.number.into()];
+        [version.term.number, version.term.leader.0.into(), version.term.incarnation, version.number.into()];
     ["made ", "promised "].iter().any(|word| {
         String::from_utf8_lossy(bytes).split_once(word).is_some_and(|(_, rest)| {
             rest.split_whitespace().take(4).filter_map(|number| number.parse::<u64>().ok()).ge(wanted)
@@ -156,7 +156,7 @@ impl Rule for ListChanges {
             let next = Sender { life: sent.life, list, since: sent.clock, proposal: None };
             if let Some(Sender { life, list: old, proposal: Some(new), .. }) = self.senders.insert(host, next)
                 && (life, new.name()) == (sent.life, list)
-                && let acknowledged = self.acknowledged.get(&new.made).copied().unwrap_or_default()
+                && let acknowledged = self.acknowledged.get(&new.version).copied().unwrap_or_default()
                 && seen.lists.named(old).is_some_and(|old| !may_commit(seen, host, [old, &new], acknowledged))
             {
                 return violation(format!(
@@ -165,7 +165,7 @@ impl Rule for ListChanges {
                 ));
             }
         }
-        if let Message::Nodes { list: new, in_use: false } = &sent.envelope.message
+        if let Message::NodeList { list: new, is_committed: false } = &sent.envelope.message
             && let Some(it) = self.senders.get_mut(&host)
             && it.proposal.as_ref().is_none_or(|last| last != &**new)
             && let Some(old) = seen.lists.named(list)
@@ -179,12 +179,12 @@ impl Rule for ListChanges {
                 {
                     Some("follows the last too soon")
                 }
-                () if last.is_some_and(|last| last.made == new.made) => Some("reuses a version"),
+                () if last.is_some_and(|last| last.version == new.version) => Some("reuses a version"),
                 () => wrong_step(old, new).or_else(|| lacking_consent(seen, sent, old, new)),
             };
             return why.map_or(Ok(()), |why| violation(format!("{host} has proposed a list that {why}")));
         }
-        if let Message::Kept { made } = sent.envelope.message {
+        if let Message::ListStored { version: made } = sent.envelope.message {
             if sent.clock.since(Instant::START) < SILENCE {
                 return violation(format!("{host} has acknowledged a list during its start-up silence"));
             }

@@ -73,7 +73,7 @@ fn overdue_step(
             };
             running.iter().all(votes).then_some("been committed")
         }
-        () if !own.list.matches(&it.file.nodes) => Some("begun to follow the files"),
+        () if !own.list.has_staying_nodes(&it.file.nodes) => Some("begun to follow the files"),
         () if awaits_pair => Some("begun the pair"),
         () if !((nodes - own.voters) & running).is_empty() => Some("promoted a new node"),
         () if (nodes - own.voters).is_empty() && running.is_majority_of(nodes) && is_drained() => {
@@ -88,7 +88,7 @@ fn is_copy(one: &NodeList, other: &NodeList) -> bool {
     let majority = |list: &NodeList| {
         (0..=list.iter().count()).find(|count| list.is_forced() && list.is_earlier_majority(*count))
     };
-    (one.made, one.founded(), majority(one)) == (other.made, other.founded(), majority(other))
+    (one.version, one.founded(), majority(one)) == (other.version, other.founded(), majority(other))
         && one.iter().eq(other.iter())
         && one.is_pair() == other.is_pair()
         && one.lost().eq(other.lost())
@@ -105,7 +105,7 @@ fn better_informed(seen: &Observer, host: HostId, from: Moment) -> Option<HostId
                 && its.list.is_committed()
                 && own.list.is_committed()
                 && (its.list.is_of_same_cluster(&own.list) || own.is_upgraded_by(its) && knows_host())
-                && its.list.made >= own.list.made
+                && its.list.version >= own.list.version
                 && !is_copy(&its.list, &own.list)
         }) && seen.lists.get(other).since <= from
             && seen.lists.sends_to(&seen.hosts, host, other, from)

@@ -141,7 +141,7 @@ impl Host {
         };
         let objectors = seen.hosts.running.filter(objects);
         let is_blocked = !(objectors & it.nodes.value).is_empty() || objectors.is_majority_of(own.voters);
-        let waits = is_blocked && !own.list.matches(&it.file.nodes);
+        let waits = is_blocked && !own.list.has_staying_nodes(&it.file.nodes);
         (waits && self.nodes_wait < Some(it.nodes.since)).then_some("nodes-wait")
     }
 }

@@ -103,7 +103,7 @@ impl Conflict {
             && seen.client_link.connects(host, other, changed)
             && seen.client_link.is_prompt(changed);
         let has_lasted = before(seen.hosts.now, YIELDING).is_some_and(|from| self.since <= from && run(from));
-        old.list.made < new.list.made && !are_partners(seen, self.hosts) && !knows_better && !has_lasted
+        old.list.version < new.list.version && !are_partners(seen, self.hosts) && !knows_better && !has_lasted
     }
 
     /// Whether the two have heard each other's beacons for long enough, and the one of the lower rank is a quorum alone.

@@ -66,7 +66,7 @@ impl Rule for Permits {
 
     fn sent(&mut self, seen: &Observer, sent: &Sent<'_>) -> Verdict {
         let message = &sent.envelope.message;
-        if let Message::Answer { number, life: incarnation, .. } = *message {
+        if let Message::Grant { number, incarnation, .. } = *message {
             self.grant_sent(sent, incarnation, number);
         } else if let Message::Heartbeat { number, ref report, .. } = *message {
             self.has_seen_clone |= sent.daemon.address() != seen.layout.address(sent.host);
@@ -100,7 +100,7 @@ impl Permits {
     /// Records the new requests of a heartbeat, and judges the addresses that its sender has acquired.
     fn heartbeat_sent(&mut self, sent: &Sent<'_>, number: u64, report: &Report) -> Verdict {
         let node = self.nodes.entry(sent.host).or_default();
-        let incarnation = report.life;
+        let incarnation = report.incarnation;
         let list_name = sent.envelope.voters;
         if node.incarnation != incarnation || node.list_name != list_name {
             *node = Node { incarnation, list_name, ..Node::default() };

@@ -204,7 +204,7 @@ impl Node {
 
     fn send(&mut self, seen: &Observer, sent: &Sent<'_>, to: &mut Self) -> Verdict {
         match sent.envelope.message {
-            Message::Heartbeat { number, asks, term, ref report, .. } => {
+            Message::Heartbeat { number, requested: asks, term, ref report, .. } => {
                 if self.heartbeats.back().is_some_and(|last| last.id.1 == number) {
                     return Ok(());
                 }
@@ -212,15 +212,15 @@ impl Node {
                 self.check_report(sent, report)?;
                 return self.follow_term(sent, term);
             }
-            Message::Answer { number: 0, term, .. } => return self.follow_term(sent, term),
-            Message::Answer { number, life, .. } => self.grant(seen, sent, to, (life, number))?,
-            Message::HasEnded { of, number, term, lasts } => {
+            Message::Grant { number: 0, term, .. } => return self.follow_term(sent, term),
+            Message::Grant { number, incarnation: life, .. } => self.grant(seen, sent, to, (life, number))?,
+            Message::ExpiryQuery { node: of, number, term, validity: lasts } => {
                 if let Some(of) = self.host_of(of) {
                     self.query(sent, of, (term, number), lasts)?;
                 }
                 self.lead(sent, term)?;
             }
-            Message::Ended { of, number, term } => {
+            Message::ExpiryConfirmation { node: of, number, term } => {
                 if let Some(of) = self.host_of(of) {
                     let query = to.peers[of.index()].query.as_mut().filter(|it| it.id == (term, number));
                     let validity = query.map(|query| {
@@ -231,17 +231,19 @@ impl Node {
                 }
                 self.follow_term(sent, term)?;
             }
-            Message::Gone { of, life, term } => {
+            Message::Revocation { node: of, incarnation: life, term } => {
                 return self.host_of(of).map_or(Ok(()), |of| self.revoke(sent, of, life, term));
             }
-            Message::Candidate { term, real, reaches } => self.campaign(sent, term, real, reaches)?,
-            Message::Vote { term, real, .. } => self.vote(sent, to, term, real)?,
-            Message::Order { term, .. } => self.lead(sent, term)?,
-            Message::Over { .. }
+            Message::Candidate { term, is_binding: real, reaches } => {
+                self.campaign(sent, term, real, reaches)?
+            }
+            Message::Vote { term, is_binding: real, .. } => self.vote(sent, to, term, real)?,
+            Message::Assignment { term, .. } => self.lead(sent, term)?,
+            Message::Revoked { .. }
             | Message::Resigned { .. }
             | Message::ServedElsewhere { .. }
-            | Message::Nodes { .. }
-            | Message::Kept { .. } => return Ok(()),
+            | Message::NodeList { .. }
+            | Message::ListStored { .. } => return Ok(()),
         }
         require(sent.clock >= self.silent_until, SILENCE, sent, "breaks its start-up silence")
     }
@@ -270,7 +272,7 @@ impl Node {
         }
         let is_exact = requested == times.requested;
         self.heartbeats.push_back(Heartbeat {
-            id: (report.life, number),
+            id: (report.incarnation, number),
             clock: sent.clock,
             at: sent.is_caught_up.then_some(sent.at),
             requested,
@@ -290,7 +292,7 @@ impl Node {
             let mut latest = self.heartbeats.iter().rev().take_while(|it| it.clock >= last.clock);
             let is_granted = latest.any(|it| it.is_granted);
             // A late grant can begin a lease while the node is backing off.
-            let has_lease = last.is_leased && report.leased && last.id.0 == report.life;
+            let has_lease = last.is_leased && report.leased && last.id.0 == report.incarnation;
             let is_retry = self.retries_quickly && !is_granted && has_lease;
             let interval = if is_retry { times.retry } else { times.longest_interval() };
             // Its clock may have jumped just now.

@@ -298,17 +298,19 @@ impl Rule for Tolerances {
 
     fn sent(&mut self, _: &Observer, sent: &Sent<'_>) -> Verdict {
         let Some(calm) = self.calm.as_ref().filter(|calm| calm.nodes.contains(sent.to)) else {
-            if matches!(sent.envelope.message, Message::Heartbeat { shuns, .. } if shuns != Members::default())
+            if matches!(sent.envelope.message, Message::Heartbeat { excluded: shuns, .. } if shuns != Members::default())
             {
                 self.unrest = sent.at;
             }
             return Ok(());
         };
         self.messages += 1;
-        self.is_unusual |= if let Message::Heartbeat { asks, ref report, .. } = sent.envelope.message {
+        self.is_unusual |= if let Message::Heartbeat { requested: asks, ref report, .. } =
+            sent.envelope.message
+        {
             report.lists.is_some() || asks != calm.times.requested && asks != Times::of(sent.daemon).requested
         } else {
-            !matches!(sent.envelope.message, Message::Answer { number: 1.., .. })
+            !matches!(sent.envelope.message, Message::Grant { number: 1.., .. })
         };
         Ok(())
     }

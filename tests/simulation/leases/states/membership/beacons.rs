@@ -19,7 +19,7 @@ pub(super) struct Beacon {
 
 impl Beacon {
     pub(super) fn of(daemon: &Daemon) -> Self {
-        Self { version: daemon.membership.list().made, is_paired: daemon.membership.is_pair() }
+        Self { version: daemon.membership.list().version, is_paired: daemon.membership.is_pair() }
     }
 }
 

@@ -52,10 +52,14 @@ pub(super) enum Kind {
 
 /// What a message says about which list; `None` if it is about leases.
 pub(super) fn list_message(message: &Message) -> Option<(Kind, ListVersion)> {
-    if let Message::Nodes { list, in_use } = message {
-        return Some((if *in_use { Kind::Committed } else { Kind::Proposal }, list.made));
+    if let Message::NodeList { list, is_committed: in_use } = message {
+        return Some((if *in_use { Kind::Committed } else { Kind::Proposal }, list.version));
     }
-    if let Message::Kept { made } = message { Some((Kind::Acknowledgement, *made)) } else { None }
+    if let Message::ListStored { version: made } = message {
+        Some((Kind::Acknowledgement, *made))
+    } else {
+        None
+    }
 }
 
 /// A list as it is on a disk.
@@ -72,7 +76,7 @@ impl Stored {
         let numbers: Vec<u64> = words.map(|word| word.parse().expect("a number")).collect();
         let promised = match numbers[..] {
             [number, leader, life, lists] => ListVersion {
-                term: Term { number, leader: Member(leader as u32), life },
+                term: Term { number, leader: Member(leader as u32), incarnation: life },
                 number: lists as u32,
             },
             _ => ListVersion::default(),
@@ -167,7 +171,10 @@ impl Hosts {
         let Host { daemon, disk, .. } = &self.hosts[other];
         let list =
             daemon.as_ref().map(|it| it.membership.list()).or_else(|| disk.as_ref().map(|it| &it.list));
-        self.hosts[host].alone_under.zip(list).is_some_and(|(made, list)| list.is_pair() || list.made > made)
+        self.hosts[host]
+            .alone_under
+            .zip(list)
+            .is_some_and(|(made, list)| list.is_pair() || list.version > made)
     }
 
     pub(super) fn start(&mut self, at: usize) {
@@ -294,7 +301,7 @@ impl Hosts {
             }
             Event::Released(address) => {
                 self.hosts[at].holds.remove(&address);
-                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::TakenOff(address), out));
+                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::Released(address), out));
             }
         }
     }
@@ -314,11 +321,11 @@ impl Hosts {
         self.run(at, |now, Daemon { leases, membership, header, .. }, out| {
             let member = membership.list().find(sender).filter(|_| !membership.is_removed());
             if member == Some(envelope.from) && envelope.voters == header.1 {
-                return leases.handle(now, Input::Heard(envelope.from, envelope.message), out);
+                return leases.handle(now, Input::Received(envelope.from, envelope.message), out);
             }
             let wins = membership.prevails_over(now, sender, envelope.voters);
             let reply = leases.handle_foreign(now, (member, &envelope.message), wins, out);
-            out.extend(reply.map(|reply| Effect::Tell(sender, reply)));
+            out.extend(reply.map(|reply| Effect::SendToAddress(sender, reply)));
         });
     }
 
@@ -334,7 +341,7 @@ impl Hosts {
             daemon.activated_at = self.now;
             daemon.received.clear();
         }
-        let pair = daemon.membership.is_pair().then(|| daemon.membership.list().made);
+        let pair = daemon.membership.is_pair().then(|| daemon.membership.list().version);
         let beacon = Beacon::of(daemon);
         let host = &mut self.hosts[at];
         host.beacon = beacon;
@@ -366,23 +373,23 @@ impl Hosts {
                 let to = peers(&|_| true);
                 self.send(at, to, &message);
             }
-            Effect::Tell(to, message) => self.send(at, 1 << host_at(to), &message),
-            Effect::Keep(list) => {
+            Effect::SendToAddress(to, message) => self.send(at, 1 << host_at(to), &message),
+            Effect::StoreList(list) => {
                 let earlier = daemon.writing.replace(Stored::parse(&node_list_file::write(&list)));
                 assert!(earlier.is_none(), "one write at a time");
                 // New hosts then acknowledge a proposal before the partner does, and a fault can come in between.
                 let factor = if self.has_beacons && at < 2 { 2 } else { 1 };
                 self.after(WRITE_TIME.times(factor), at, Event::Written);
             }
-            Effect::PutOn(address) => {
+            Effect::Acquire(address) => {
                 self.hosts[at].holds.insert(address);
                 let mut others =
                     (0..self.hosts.len()).filter(|it| *it != at && self.hosts[*it].holds.contains(&address));
                 self.twice |=
                     others.any(|other| !self.needs_beacons(at, other) && !self.needs_beacons(other, at));
-                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::IsOn(address), out));
+                self.run(at, |now, daemon, out| daemon.leases.handle(now, Input::Acquired(address), out));
             }
-            Effect::TakeOff(address) => self.after(RELEASE_TIME, at, Event::Released(address)),
+            Effect::Release(address) => self.after(RELEASE_TIME, at, Event::Released(address)),
             Effect::HoldUntil(end) => {
                 self.hosts[at].fenced_at = self.hosts[at].fenced_at.max(end + TIMING.fence);
             }

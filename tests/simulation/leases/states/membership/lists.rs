@@ -38,7 +38,7 @@ impl View {
             view.bytes.extend([
                 daemon.received.keys().map(|from| 1 << from).sum::<Set>(),
                 leases.leads().into(),
-                (leases.leads() && leases.term() == membership.list().made.term).into(),
+                (leases.leads() && leases.term() == membership.list().version.term).into(),
                 (leases.leads() && cluster.now.since(daemon.activated_at) >= SETTLED).into(),
                 leases.lease_end().is_some().into(),
                 host.alone_under.is_some().into(),
@@ -62,7 +62,7 @@ impl View {
         let sets = [nodes(list, |_| true), nodes(list, |it| it.votes), nodes(list, |it| it.stays)];
         self.bytes.extend(sets);
         self.bytes.push(list.is_pair().into());
-        self.versions.push(list.made);
+        self.versions.push(list.version);
     }
 
     fn stored(&mut self, stored: Option<&Stored>) {
@@ -118,18 +118,22 @@ impl Hosts {
         for list in active.chain(stored.map(|stored| &stored.list)) {
             let can_use = |at: &usize| {
                 let disk = self.hosts.get(*at).map(|host| host.disk.as_ref());
-                disk.is_some_and(|disk| disk.is_none_or(|disk| disk.list.made <= list.made))
+                disk.is_some_and(|disk| disk.is_none_or(|disk| disk.list.version <= list.version))
             };
             let voters = nodes(list, |entry| entry.votes);
             let able: Set = members(voters).filter(can_use).map(|at| 1 << at).sum();
             let majority = voters.count_ones() / 2 + 1;
             if able.count_ones() >= majority {
                 usable.push((able, majority));
-                majorities.extend((!list.is_pair() && majority > 1).then_some((able, majority, list.made)));
+                majorities.extend((!list.is_pair() && majority > 1).then_some((
+                    able,
+                    majority,
+                    list.version,
+                )));
             }
             // A node that is cut off makes later lists of a pair that has begun before.
             let earlier = members(able).filter_map(|at| self.hosts[at].alone_under);
-            pairs.extend((list.is_pair() && able != 0).then(|| (able, earlier.fold(list.made, Ord::min))));
+            pairs.extend((list.is_pair() && able != 0).then(|| (able, earlier.fold(list.version, Ord::min))));
         }
         let escapes = |&(pair, began): &(Set, ListVersion)| {
             majorities
@@ -148,7 +152,7 @@ impl Hosts {
             host.daemon.as_ref().is_none_or(|daemon| {
                 let list = daemon.membership.list();
                 [nodes(list, |_| true), nodes(list, |it| it.votes && it.stays)] == [wanted; 2]
-                    && host.disk.as_ref().is_some_and(|disk| disk.list.made == list.made)
+                    && host.disk.as_ref().is_some_and(|disk| disk.list.version == list.version)
                     && daemon.membership.is_pair() == (wanted.count_ones() == 2)
                     && !daemon.membership.is_removed()
             })

@@ -39,7 +39,7 @@ impl<M: Simulated> Wire<'_, M> {
         says(!it.has(PAIRED) || known.voters.len() == 2, "flag `in a pair`")?;
         says(!it.has(MAJORITY) || known.needs_majority() || !known.voters.contains(host), "flag `majority`")?;
         says(it.founded == known.list.founded().unwrap_or(0), "founding time")?;
-        says(it.version == (known.list.made.term.number, known.list.made.number), "list version")?;
+        says(it.version == (known.list.version.term.number, known.list.version.number), "list version")?;
         let Some(other) = self.partner(host, it).filter(|_| !it.sections.is_empty()) else { return Ok(()) };
         let is_true = if it.has(HEARS_PARTNER) {
             let from = earlier(at, at_most(it.grant));

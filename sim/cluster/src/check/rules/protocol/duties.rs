@@ -32,13 +32,13 @@ impl Node {
     /// Called before the message is recorded.
     pub(super) fn check_duties(&mut self, sent: &Sent<'_>) -> Verdict {
         match sent.envelope.message {
-            Message::Heartbeat { number, term, shuns, ref report, .. } => {
+            Message::Heartbeat { number, term, excluded: shuns, ref report, .. } => {
                 let Some(last) = self.heartbeats.back().filter(|last| last.id.1 != number) else {
                     return Ok(());
                 };
                 let it = &mut self.duties;
                 let is_prompt = it.peer_returned.take().is_none_or(|at| sent.clock <= at + TIMER);
-                if it.leads != Some(term) || term.life != report.life {
+                if it.leads != Some(term) || term.incarnation != report.incarnation {
                     *it = Duties { excluded: it.excluded, ..Duties::default() };
                 }
                 if [std::mem::replace(&mut it.excluded, shuns), shuns] != [Members::default(); 2] {
@@ -54,7 +54,7 @@ impl Node {
                 )?;
                 require(!it.must_hand_over, ELECTION, sent, "still leads beside a better connected node")?;
             }
-            Message::Answer { number, .. } => {
+            Message::Grant { number, .. } => {
                 self.duties.querying.retain(|(peer, _)| number == 0 || *peer != sent.to.index());
                 if let Some(last) = self.heartbeats.back().filter(|last| !last.is_leased)
                     && self.voters.iter().any(|&(it, host)| host == Some(sent.to) && !last.hears.contains(it))
@@ -65,7 +65,7 @@ impl Node {
                     self.duties.peer_returned.get_or_insert(sent.clock);
                 }
             }
-            Message::HasEnded { of, number, term, lasts } => {
+            Message::ExpiryQuery { node: of, number, term, validity: lasts } => {
                 let Some(host) = self.host_of(of) else { return Ok(()) };
                 let querying = &mut self.duties.in_term(term).querying;
                 let Some(&(_, since)) = querying.iter().find(|(peer, _)| *peer == host.index()) else {
@@ -90,7 +90,7 @@ impl Node {
                     require(is_spaced, EXPIRY, sent, "leaves no time for a grant between two queries")?;
                 }
             }
-            Message::Gone { of, life, term } if term != Term::default() => {
+            Message::Revocation { node: of, incarnation: life, term } if term != Term::default() => {
                 let (host, it) = (self.host_of(of), self.duties.in_term(term));
                 it.announced = sent.clock;
                 if let Some(host) = host {
@@ -100,15 +100,15 @@ impl Node {
                 }
             }
             Message::Resigned { .. } => self.duties = Duties::default(),
-            Message::Gone { .. }
-            | Message::Over { .. }
-            | Message::Ended { .. }
+            Message::Revocation { .. }
+            | Message::Revoked { .. }
+            | Message::ExpiryConfirmation { .. }
             | Message::Candidate { .. }
             | Message::Vote { .. }
-            | Message::Order { .. }
+            | Message::Assignment { .. }
             | Message::ServedElsewhere { .. }
-            | Message::Nodes { .. }
-            | Message::Kept { .. } => {}
+            | Message::NodeList { .. }
+            | Message::ListStored { .. } => {}
         }
         Ok(())
     }

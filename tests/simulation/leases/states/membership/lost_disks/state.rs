@@ -155,7 +155,7 @@ impl State {
                 membership.known_lists(self.cluster.now, &daemon.leases).next().expect("its own");
             key.extend([at as u8, host.file, host.joins_only.into()]);
             key.extend([nodes(list, |_| true), nodes(list, |it| it.votes), nodes(list, |it| it.stays)]);
-            versions.push((membership.advertisement().founded, list.made));
+            versions.push((membership.advertisement().founded, list.version));
         }
         for version in &versions {
             key.push(versions.iter().filter(|other| other.0 < version.0).count() as u8);
