@@ -128,7 +128,7 @@ impl Services {
 
     /// Whether a unit of an address is not active yet, and has lately failed on this node.
     pub(in crate::addresses) fn awaits_doubtful_start(&self, now: Instant, address: IpAddr) -> bool {
-        let Some(group) = self.group_of(address) else { return false };
+        let Some(group) = self.indices.get(&address).map(|index| &self.groups[*index]) else { return false };
         self.members_of(group).any(|member| {
             let is_doubtful = member.backoff.has_failed_lately(now) || member.backoff.failed_start.is_some();
             is_doubtful && !member.is_check && !member.is_up
