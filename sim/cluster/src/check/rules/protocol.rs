@@ -235,7 +235,7 @@ impl Node {
                 return self.host_of(of).map_or(Ok(()), |of| self.revoke(sent, of, life, term));
             }
             Message::Candidate { term, is_binding: real, reaches } => {
-                self.campaign(sent, term, real, reaches)?
+                self.campaign(sent, term, real, reaches)?;
             }
             Message::Vote { term, is_binding: real, .. } => self.vote(sent, to, term, real)?,
             Message::Assignment { term, .. } => self.lead(sent, term)?,
