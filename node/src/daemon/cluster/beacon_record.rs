@@ -9,12 +9,11 @@
 //! ```
 
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 
 use standin_cluster::{BeaconRecord, Done, Passage};
 
+use super::newest_text::NewestText;
 use crate::os::instance;
-use crate::os::mutex::lock;
 use crate::runtime::jobs::files;
 
 const HEADER: &str = "standin-beacons 1";
@@ -57,15 +56,10 @@ pub(super) fn lines_between<'a>(
 
 /// Replaces the file. Writes take turns, and each stores the newest record.
 pub(super) fn store(record: &BeaconRecord) -> impl Future<Output = Done> + use<> {
-    static NEWEST: Mutex<String> = Mutex::new(String::new());
-    static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    static NEWEST: NewestText = NewestText::new();
 
-    *lock(&NEWEST) = format(record);
-    async {
-        let _turn = TURN.lock().await;
-        let text = lock(&NEWEST).clone();
-        Done::Written(files::write(&path(), text.as_bytes()).await)
-    }
+    NEWEST.set(format(record));
+    NEWEST.write(|text| async move { Done::Written(files::write(&path(), text.as_bytes()).await) })
 }
 
 fn format(record: &BeaconRecord) -> String {

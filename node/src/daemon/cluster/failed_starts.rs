@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use standin_cluster::Done;
 
+use super::newest_text::NewestText;
 use crate::os::instance;
 use crate::runtime::jobs::files;
 
@@ -20,7 +21,9 @@ pub(super) fn read() -> Vec<String> {
 }
 
 /// Replaces the file.
-pub(super) async fn store(lines: Vec<String>) -> Done {
-    let text: String = lines.into_iter().map(|line| line + "\n").collect();
-    Done::Written(files::write(&path(), text.as_bytes()).await)
+pub(super) fn store(lines: Vec<String>) -> impl Future<Output = Done> {
+    static NEWEST: NewestText = NewestText::new();
+
+    NEWEST.set(lines.into_iter().map(|line| line + "\n").collect());
+    NEWEST.write(|text| async move { Done::Written(files::write(&path(), text.as_bytes()).await) })
 }

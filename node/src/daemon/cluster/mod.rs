@@ -33,6 +33,7 @@ mod kept_connections;
 mod last_held;
 pub(crate) mod launch_policy;
 pub(crate) mod log;
+mod newest_text;
 mod protection;
 mod served_until;
 mod shared_checks;

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use standin_cluster::{CheckConfig, Done};
 use standin_leases::lists::digest;
 
+use super::newest_text::NewestText;
 use crate::config::ClusterFile;
 use crate::os::instance;
 use crate::runtime::jobs::files;
@@ -34,10 +35,13 @@ fn named_in(text: &str, checks: &[CheckConfig]) -> Vec<String> {
 
 /// Replaces the file.
 pub(super) fn store(names: &[String], file: &ClusterFile) -> impl Future<Output = Done> + use<> {
+    static NEWEST: NewestText = NewestText::new();
+
     let checks = file.to_config().checks;
     let text: String =
         checks.iter().filter(|check| names.contains(&check.name)).map(|check| line(check) + "\n").collect();
-    async move { Done::Written(files::write_private(&path(), text.as_bytes()).await) }
+    NEWEST.set(text);
+    NEWEST.write(|text| async move { Done::Written(files::write_private(&path(), text.as_bytes()).await) })
 }
 
 #[cfg(test)]
