@@ -53,7 +53,13 @@ pub(crate) fn commit(new: NamedTempFile, path: &Path, durability: Durability) ->
     let directory = File::open(directory_of(path))?;
     new.as_file().sync_all()?;
     new.persist(path)?;
-    directory.sync_all()
+    match directory.sync_all() {
+        // Some file systems cannot sync a directory. The file has been replaced, and nothing more can be done.
+        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => {
+            Ok(())
+        }
+        result => result,
+    }
 }
 
 fn directory_of(path: &Path) -> &Path {

@@ -43,7 +43,9 @@ pub(super) fn install(text: &str, secrets: Option<&[[u8; 32]]>, has_daemon: bool
     if written.config
         && let Err(error) = replace(config, text)
     {
-        if written.key {
+        // If only the last sync has failed, the new configuration is there and needs its key.
+        let is_installed = fs::read(config).is_ok_and(|bytes| bytes == text.as_bytes());
+        if written.key && !is_installed {
             let _ = fs::remove_file(key);
         }
         return Err(at(config)(error));
