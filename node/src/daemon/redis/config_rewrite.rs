@@ -63,7 +63,7 @@ impl ConfigRewriter {
         let found = on_file(&self.file, |file| Ok((fs::canonicalize(file)?, fs::metadata(file)?))).await;
         let (file, before) = found.flatten().map_err(|error| reason(&error))?;
         let bytes = files::read(&file).await.map_err(|error| error.to_string())?;
-        let text = String::from_utf8(bytes).map_err(|_| "the file is not valid text".to_owned())?;
+        let text = String::from_utf8(bytes).map_err(|error| format!("the file is not UTF-8: {error}"))?;
         // Names in it are below the folder it was asked for in, wherever a link leads.
         let folder = self.file.parent().filter(|folder| !folder.as_os_str().is_empty());
         // Parsing looks at the state directory and reads the certificates, which can block.
