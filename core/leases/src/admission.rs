@@ -10,6 +10,21 @@
 //! direction, and never yields to a partner that does not hear it.
 //!
 //! Those rules are in `core/cluster`. This file has the switches, and what the caller needs to know and do to apply them.
+//!
+//! # Context
+//!
+//! The callers are `quorum/mod.rs`, `quorum/admission.rs` and `beacons/` of `core/cluster`. A *beacon* is a message on
+//! the clients' link that names the addresses which its sender holds or wants. The methods here use:
+//!
+//! - `holdings` (`holdings.rs`): the sets of addresses. One is *assigned* by the leader, then *admitted* by the caller,
+//!   then *served* from when the host is asked to add it. It is *present* until the host has removed it or the fence has
+//!   silenced it.
+//! - `pair` (`pair.rs`): `heartbeat.rs` sets `mutual_at` when a heartbeat shows that the partner hears this node, and
+//!   `holdings.rs` sets `assigned_after` when an assignment adds an address.
+//! - `quarantine` (`quarantine.rs`): the *start-up silence*, in which a node does not grant, vote or confirm an expiry,
+//!   because it has forgotten its earlier grants.
+//! - `mode()` (`voters.rs`): `Pair` if either of two voters is a quorum, `Single` with one voter, and otherwise
+//!   `Majority`.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -57,7 +72,7 @@ impl Leases {
         report.lists.as_deref().or_else(|| self.peers.lists_with(peer, report.digest))
     }
 
-    /// The addresses that the host has, or is adding.
+    /// The addresses that the host has or is adding, including those that it has yet to remove or keeps behind the fence.
     #[must_use]
     pub fn present_addresses(&self) -> Addresses {
         self.hosted_addresses().collect()
@@ -90,7 +105,7 @@ impl Leases {
         let grant_expiry = self.partner().and_then(|partner| self.grants.expiry(partner));
         let timeout = self.pair.mutual_at.map(|mutual_at| mutual_at + self.peer_timeout());
 
-        // Both must have passed. A partner that was never heard is lost from the start.
+        // Both must have passed, and `None` sorts first. A partner that was never heard is lost from the start.
         grant_expiry.max(timeout).unwrap_or(Instant::START)
     }
 
@@ -103,6 +118,7 @@ impl Leases {
     /// Admits those addresses in `acquire` that are assigned to this node, and releases those in `release` although they
     /// stay assigned.
     pub fn admit(&mut self, now: Instant, acquire: &[IpAddr], release: &[IpAddr], out: &mut Vec<Effect>) {
+        // The first call only records the admissions. The second acquires the addresses, if this node has a lease.
         self.holdings.admit(acquire, release, out);
         self.acquire_assigned(now, out);
     }
@@ -121,7 +137,7 @@ impl Leases {
         addresses
     }
 
-    /// All addresses that the host [has yet to remove](Self::releases).
+    /// All addresses that the host [has yet to remove](Self::has_yet_to_release).
     #[must_use]
     pub fn releasing_addresses(&self) -> Addresses {
         self.holdings.releasing().collect()
@@ -159,6 +175,8 @@ impl Leases {
     }
 
     /// Identifies the current [lists](Self::lists): the value of [`Self::changes`] when they were computed, and their digest.
+    ///
+    /// Only the digest changes if the node merely offers other addresses.
     #[must_use]
     pub const fn lists_revision(&self) -> (u64, u64) {
         self.holdings.revision()

@@ -17,6 +17,22 @@
 //! 4. **Campaigns** back off too, if the node is congested, or if such a large cluster has had no leader for a second. The
 //!    first live voter retries as usual, and each further one waits two validities of a vote longer. A congested node also
 //!    waits four times as long for its votes.
+//!
+//! # Context
+//!
+//! `heartbeat.rs` calls `schedule_retry` for each heartbeat that it sends, and cancels the retry once a quorum has
+//! granted that one. `dispatch.rs` calls `on_majority_grant`, and `election.rs` applies rule 4. This file uses:
+//!
+//! - `timing` (`timing.rs`): `heartbeat` is the *regular* interval, `retry` the *quick* one, and `lease` the length of a
+//!   lease. They are normally 100, 15 and 380 ms.
+//! - `heartbeats` (`heartbeat.rs`): when the last heartbeat was sent, and when the next is due. `send_at` only sets that
+//!   time.
+//! - `quarantine.end()`: the end of the *start-up silence*, in which a node does not grant, vote or confirm an expiry,
+//!   because it has forgotten its earlier grants.
+//! - `holdings.kept_until()`: `Some` while addresses stay on the host, silenced, after the end of a lease (`lapse.rs`).
+//! - `is_live`: whether a peer has an unexpired grant from this node.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use standin_base::time::{Duration, Instant};
 
@@ -36,6 +52,9 @@ pub(super) struct Backoff {
     #[cfg_attr(feature = "serde", serde(default))]
     final_retries: u8,
     /// No heartbeat leaves before this time, unless a majority grants the last one.
+    ///
+    /// `schedule_retry` sets it, `cancel_retry` in `heartbeat.rs` clears it, and `heartbeat_due` there applies it.
+    /// `Instant::START` means that there is no such limit.
     pub(super) not_before: Instant,
 }
 
@@ -46,6 +65,8 @@ impl Leases {
     }
 
     /// Schedules the repetition of the last heartbeat, in case no majority grants it.
+    ///
+    /// It also counts the heartbeat if that is a final retry, and sets `not_before`.
     pub(super) fn schedule_retry(&mut self, now: Instant) {
         let sent_at = self.heartbeats.sent_at();
         let interval = self.retry_interval(now);
@@ -56,6 +77,7 @@ impl Leases {
         let due = match self.final_retries_begin() {
             // A congested holder leaves out all retries but the final ones (rule 2).
             Some(final_from) if self.backoff.is_congested => {
+                // `on_majority_grant` also calls this function, without having sent a heartbeat.
                 let has_sent_final_retry = sent_at == now && now >= final_from;
                 if has_sent_final_retry {
                     self.backoff.final_retries = FINAL_RETRIES.min(self.backoff.final_retries + 1);
@@ -66,6 +88,7 @@ impl Leases {
             }
             // Any other holder uses the interval for its cluster's size, and the quick one at the end of its lease (rule 3).
             Some(final_from) => final_from.clamp(quick, scaled),
+            // A node without a lease does not retry while it is congested (rule 2), and otherwise follows rule 1.
             None if self.backoff.is_congested => regular,
             None => self.retry_without_lease(now).max(scaled),
         };
@@ -79,12 +102,14 @@ impl Leases {
     /// The time from which three quick retries just fit before the end of the lease; `None` without a lease.
     fn final_retries_begin(&self) -> Option<Instant> {
         let lease_end = self.lease_end()?;
+        // The retries leave 2.5, 1.5 and 0.5 intervals before the end, so the last has half an interval for its grants.
         Some(Instant(lease_end.0.saturating_sub(self.timing.retry.0 * 5 / 2)))
     }
 
     /// The retry interval for the size of the cluster (rule 3).
     pub(super) fn retry_interval(&self, now: Instant) -> Duration {
         let all_peers = self.voters().len().saturating_sub(1);
+        // A small cluster never scales the interval, so its live peers need not be counted.
         if retry_factor(all_peers, self.quorum()) <= 1 {
             return self.timing.retry;
         }
@@ -106,7 +131,8 @@ impl Leases {
         let failing_since = if is_silent { first_attempt } else { first_attempt.max(silence_end) };
         let failing_for = now.since(failing_since);
 
-        // A node that waits for another cluster may learn only from the replies to its heartbeats that it has to go on waiting.
+        // A node that waits for a cluster with other voters (`foreign_lists.rs`) keeps the quick interval: it may learn
+        // only from the replies to its heartbeats that it has to go on waiting.
         let interval = if failing_for.times(4) < timing.lease || self.defers_to_foreign_list(now) {
             timing.retry
         } else if failing_for.times(2) < timing.lease || self.holdings.kept_until().is_some() {
@@ -153,11 +179,13 @@ impl Leases {
 
     /// For how many validities of a vote a campaign stays open. Over a slow link, votes take longer than one (rule 4).
     pub(super) fn campaign_length(&self) -> u64 {
-        // The planted bug needs a campaign that times out.
+        // One validity is normally 100 ms. The planted bug needs a campaign that times out, so it never gets the four.
         if self.backoff.is_congested && !self.plants.has(Plant::CandidateCountsAsLeader) { 4 } else { 1 }
     }
 
     /// For how many validities of a vote this node postpones its next campaign (rule 4).
+    ///
+    /// `is_long_leaderless` says that it has had no leader for a second.
     pub(super) fn campaigns_to_skip(&self, now: Instant, is_long_leaderless: bool) -> u64 {
         let is_stuck_large_cluster = is_long_leaderless && self.retry_interval(now) > self.timing.retry;
         if !self.backoff.is_congested && !is_stuck_large_cluster {
@@ -165,6 +193,7 @@ impl Leases {
         }
 
         let earlier_voters = self.others().filter(|other| *other < self.me && self.is_live(now, *other));
+        // Two validities for each, so that an earlier voter has time for its pre-vote and its vote.
         2 * earlier_voters.count() as u64
     }
 }
@@ -176,7 +205,8 @@ fn retry_factor(peers: usize, quorum: usize) -> u64 {
 }
 
 impl Backoff {
-    /// Shifts the times for the model checker: see [`relative`](super::relative).
+    /// Shifts the times for the model checker: see [`relative`](super::relative). Deadlines that have passed become
+    /// equal.
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.deadline(&mut self.not_before);
     }
@@ -236,6 +266,7 @@ mod tests {
     /// Each peer grants the heartbeat with this number, and stays live by getting a grant itself.
     fn receive_grants(leases: &mut Leases, now: Instant, nodes: u32, number: u64) {
         for peer in (1..nodes).map(Member) {
+            // The peer's first incarnation sends the heartbeat, and `true` makes it eligible for a grant.
             leases.grants.request(now, peer, (1, number), Timing::NORMAL.requested(), true);
             let grant = Message::Grant { number, incarnation: 1, term: leases.term(), known_digest: 0 };
             leases.handle(now, Input::Received(peer, grant), &mut Vec::new());

@@ -4,6 +4,11 @@
 //! Each node sends the reading of its clock at least once a minute. A *sample* is the difference between the receiver's
 //! clock and that reading, and its change over time gives the rate. A sample also includes the message's delay, which
 //! can reach a minute. So samples are taken in batches of three, and only the least delayed one of each batch counts.
+//!
+//! # Context
+//!
+//! The callers keep one `ClockRate` for each peer: see `transport/peers.rs` in `core/cluster`, and
+//! `machine/who_serves/which_rules.rs` in `core/ctdb`. The field `.0` of an `Instant` or a `Duration` is in microseconds.
 
 use alloc::vec::Vec;
 
@@ -13,8 +18,11 @@ use standin_base::time::{Duration, Instant};
 pub const READING_INTERVAL: Duration = Duration::from_secs(60);
 /// A reading that arrives sooner after the last sample is ignored. It would mostly measure the messages' delays.
 const SAMPLE_INTERVAL_MIN: Duration = Duration::from_secs(30);
+/// How many samples compete for being the least delayed one.
 const BATCH_SIZE: usize = 3;
 /// The largest difference between the rates of two clocks that is not reported, in parts per million.
+///
+/// This is 1 %, the drift that the margin of a grant allows each clock (`with_drift` in `timing.rs`).
 const TOLERATED_PPM: u32 = 10_000;
 
 /// One comparison of a peer's clock with this node's.
@@ -78,6 +86,7 @@ impl ClockRate {
 fn gain_ppm(earlier: Sample, later: Sample) -> Option<i32> {
     let elapsed = later.received_at.since(earlier.received_at);
     let elapsed_micros = i64::try_from(elapsed.0).ok()?.max(1);
+    // A clock that runs fast falls less and less behind, so its lag shrinks.
     let gained_micros = earlier.lag.saturating_sub(later.lag);
 
     let ppm = gained_micros.saturating_mul(1_000_000) / elapsed_micros;
@@ -92,6 +101,7 @@ mod tests {
     /// sends a reading every minute, one for each of the delays.
     fn reported_rates(correct_minutes: u64, ppm: i64, delays_in_millis: &[u64]) -> Vec<i32> {
         let wrong_from = correct_minutes * READING_INTERVAL.0;
+        // Any value will do: a constant difference between the clocks must not matter.
         let initial_offset = 77;
         let mut rate = ClockRate::default();
         let mut reported = Vec::new();

@@ -15,6 +15,16 @@
 //!    With more than 16 voters only the leader relays it.
 //! 4. Election and expiry query follow as after any expiry, except that voters without a grant lose their turn to
 //!    campaign. In a pair the notice replaces the peer timeout.
+//!
+//! # Context
+//!
+//! The caller does step 1 with `death_notice`. `dispatch.rs` passes each notice to `on_death_notice`, and sends the
+//! *revoked* of step 3. Step 4 is in `election.rs` and `leader.rs`. This file uses:
+//!
+//! - `grants` (`grants.rs`): for each peer, until when this node has committed itself not to declare its lease expired.
+//! - `peers` and `pair.mutual_at`: when a peer was last heard, and when the other node of a pair last showed that it
+//!   hears this one. The *peer timeout* of a pair counts from these.
+//! - `lead` (`leading.rs`): runs a round of the leader, and does nothing on other nodes.
 
 use alloc::vec::Vec;
 
@@ -68,6 +78,7 @@ impl Leases {
         if self.leads() || self.voters().len() <= RELAYING_VOTERS_MAX {
             out.push(Effect::SendAll(death_notice_of(node, incarnation)));
         }
+        // The leader's own grant has just ended, so it can begin to revoke the node without waiting for its timer.
         self.lead(now, out);
     }
 }
@@ -85,6 +96,7 @@ impl Message {
     }
 }
 
+/// A revocation with the zero term, which marks it as a death notice.
 fn death_notice_of(node: Member, incarnation: u64) -> Message {
     Message::Revocation { node, incarnation, term: Term::default() }
 }

@@ -9,6 +9,25 @@
 //!
 //! This file's part of the guarantee: a grant counts only for the incarnation that requested it, and a confirmation
 //! stays true for as long as the leader counts it.
+//!
+//! # Context
+//!
+//! `handle` and `handle_message` in `lib.rs` call `receive`, after they have ended a lease that has expired. The other
+//! handlers are in `heartbeat.rs`, `election.rs` (candidates, votes, resignations), `holdings.rs` (assignments),
+//! `death.rs` and `foreign_lists.rs` (`ServedElsewhere`). This file uses:
+//!
+//! - `lease` (`own_lease.rs`), the grants that this node has *received*, and `grants` (`grants.rs`), those that it has
+//!   *given*.
+//! - `peers` (`peers.rs`): when each peer was last heard, and which address lists it knows by their *digest*, a hash.
+//! - `observe_term` (`election.rs`): adopts a later *term*, one leader's period in office. A leader then steps down.
+//! - `is_quarantined` (`lib.rs`): true above all during the *start-up silence*, in which a node does not grant, vote or
+//!   confirm an expiry, because it has forgotten its earlier grants.
+//! - `retry_soon` (`backoff.rs`): brings the next heartbeat of a node without a lease forward.
+//! - `start_incarnation` (`lib.rs`): adds one to the incarnation, and gives up the lease, the addresses and any
+//!   leadership.
+//!
+//! In a *pair*, either of the two voters is a quorum. A condition `plants.has(…)` is a deliberate bug for the tests. It
+//! is always false in a daemon.
 
 use alloc::vec::Vec;
 
@@ -67,6 +86,8 @@ impl Leases {
 
         let is_pair = self.mode() == Mode::Pair;
         if is_pair {
+            // For one lease from now, `pair.rs` does not yield to a leader merely because that has not heard this node
+            // yet.
             self.pair.contact_resumed(now);
         }
 
@@ -76,6 +97,7 @@ impl Leases {
         }
     }
 
+    /// Calls the handler for a message from a voter that is not known to be dead.
     fn dispatch(&mut self, now: Instant, from: Member, message: &Message, out: &mut Vec<Effect>) {
         match *message {
             Message::Heartbeat { number, requested, term, ref report, excluded } => {
@@ -87,6 +109,7 @@ impl Leases {
                 self.peers.acknowledge(from, known_digest);
                 self.on_grant(now, from, incarnation, number, out);
 
+                // This is the reply to a heartbeat whose lists the voter lacks, or to a candidate with an outdated term.
                 if incarnation == NO_INCARNATION && number == DENIAL {
                     self.resend_missing_lists(now, from);
                 }
@@ -136,10 +159,12 @@ impl Leases {
 
     /// Counts a grant. If it completes a majority for a newer heartbeat, the back-off learns how long that took.
     fn record_grant(&mut self, now: Instant, from: Member, number: u64) {
+        // The planted bug counts the grant from its arrival. It must count from when its heartbeat was sent.
         if self.plants.has(Plant::CountsFromAnswer) {
             self.lease.count_grant(from, now);
         }
 
+        // `renewed_at` is the send time of the latest heartbeat that this many other voters have granted.
         let needed = self.grants_needed(now);
         let previous_renewal = self.lease.renewed_at(needed);
         self.lease.record_grant(from, number);
@@ -201,7 +226,9 @@ impl Leases {
 
         self.retry_soon(now);
 
-        // The fence does not learn of the revocation. It acts when the lease would have ended.
+        // The fence, which silences the addresses even if the host does not remove them, does not learn of the
+        // revocation. It acts when the lease would have ended. That time is read first, because the new incarnation
+        // discards it, and `expect_fence` comes last, because it notes which addresses are being released.
         let lease_end = self.lease_end().map_or(now, |end| end.max(now));
         self.release_all(out);
         self.start_incarnation(out);
@@ -212,6 +239,7 @@ impl Leases {
     fn on_revocation(&mut self, node: Member, incarnation: u64, term: Term) {
         self.observe_term(term);
 
+        // Only one revocation is stored for each node, so one of another incarnation must not replace it.
         if term == self.term() && self.is_other_voter(node) && self.grants.incarnation(node) == incarnation {
             self.grants.revoke(node, incarnation);
         }
@@ -241,6 +269,7 @@ impl Leases {
         }
 
         // The confirmation must still be true when the leader counts it, so the node gets no grant while it is valid.
+        // `SUSPENSION_MAX` exceeds every validity that a correct leader asks for. The planted bug omits the suspension.
         if !self.plants.has(Plant::VoucherAnswers) {
             self.grants.suspend(now, node, validity.min(SUSPENSION_MAX));
         }
@@ -260,6 +289,7 @@ impl Leases {
 
         let has_majority = leader.record_confirmation(now, from, node, number, self.voters.quorum());
         if has_majority {
+            // The revocation frees the node's addresses, and the leader's round (`lead`) assigns them to others.
             leader.revoke(now, node, &mut self.grants, out);
             self.lead(now, out);
         }

@@ -13,6 +13,23 @@
 //! Winning an election frees no address. A voter adopts the new term before it sends its report with the vote, so it accepts
 //! no assignment of an earlier leader that the report does not show. The new [`Leader`] moves nothing until it has such a
 //! report from every voter, or has established that the voter's lease has expired.
+//!
+//! # Context
+//!
+//! `lib.rs` calls `poll_election` with its timers, and `dispatch.rs` passes in the messages. This file uses:
+//!
+//! - `grants` (`grants.rs`): the grants that this node has given, with each peer's latest *incarnation*, the number that
+//!   a node increases whenever it starts or loses its lease. `is_dead` says that the peer's daemon is known to have died.
+//! - `lease.is_held()`: whether a quorum grants this node's own heartbeats.
+//! - `timing` (`timing.rs`): `shortened` scales a delay down for short leases, `lengthened` up for long ones, and
+//!   `scaled` does both. None changes it with the normal timing, where `VOTE_VALIDITY` is 100 ms.
+//! - `campaign_length` and `campaigns_to_skip` (`backoff.rs`): slow campaigns down under load. They are usually 1 and 0.
+//! - `external.is_active()`: whether CTDB's own mechanism places the addresses, so that there is no leader.
+//! - `partner()` and `apart_at()` (`admission.rs`): the other node of a *pair*, in which either is a quorum, and when it
+//!   counts as lost. `partner()` is `None` in a pair without admission, which uses `peer_timeout()` instead.
+//! - `lead` (`leading.rs`): runs a round of the leader.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -36,6 +53,9 @@ const PREFER_CONNECTED: Duration = Duration::from_secs(1);
 const LAST_LEADER_WAITS: Duration = Duration::from_millis(250);
 
 /// A node's role, and what it knows of the leader.
+///
+/// `vacant` is what this node was told or has decided. `Leases::is_leaderless` adds the signs that the leader is gone,
+/// and `poll_election` records in `leaderless_since` when that became true.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Election {
@@ -43,10 +63,13 @@ pub(super) struct Election {
     /// The latest term that this node knows.
     term: Term,
     /// Whether that term has no leader, as far as this node knows.
+    ///
+    /// A vote sets it, since the candidate may lose. An assignment of the leader clears it, and so does hearing of a
+    /// later term.
     vacant: bool,
     /// The node that the last leader named as its successor.
     successor: Option<Member>,
-    /// The last term whose leader resigned.
+    /// The last term whose leader resigned. A late assignment of that term does not clear `vacant`.
     resigned: Term,
     /// When this node noticed that it has no leader; `None` while it has one.
     leaderless_since: Option<Instant>,
@@ -249,6 +272,7 @@ impl Leases {
 
     /// Ends the back-off of the last election once its leader is at work, so that it does not delay the next one.
     pub(super) fn end_campaign_backoff(&mut self, now: Instant) {
+        // Without a back-off, a retry follows after one validity plus a stagger of less than another.
         let usual_retry = now + self.timing.lengthened(VOTE_VALIDITY).times(2);
         self.election.retry_at = self.election.retry_at.min(usual_retry);
     }
@@ -276,6 +300,7 @@ impl Leases {
     fn turns_to_wait(&self, start: Instant) -> usize {
         let term = self.term();
         let count = self.voters().len().max(1);
+        // Term 0 means that there was no leader yet. `ahead` is the distance from `first` to this node, around the list.
         let first = if term.number == 0 { 0 } else { self.voter_index(term.leader) + 1 };
         let mut ahead = (self.voter_index(self.me) + count - first % count) % count;
 
@@ -410,8 +435,11 @@ impl Leases {
     ) {
         assert_eq!(term.leader, self.me, "a node wins only its own term");
         assert_eq!(term.incarnation, self.incarnation, "a node wins only a term of its current incarnation");
+        // This comes before the new role, because adopting a term makes a leader step down.
         self.observe_term(term);
 
+        // The second argument says whether nodes may keep their addresses, silenced, after a lease has ended
+        // (`lapse.rs`).
         let mut leader = Leader::new(term, self.lapses.can_be_undone());
         for (voter, report) in votes {
             leader.record_report(voter, &report);
@@ -439,7 +467,8 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         if term <= self.term() {
-            // A denial grants nothing, but carries the current term, so that the candidate tries a later one.
+            // The zeros are `DENIAL` and `NO_INCARNATION` of `heartbeat.rs`. Such a reply grants nothing, but carries the
+            // current term, so that the candidate tries a later one.
             self.reply(from, 0, 0, out);
             return;
         }
@@ -466,8 +495,10 @@ impl Leases {
         // The node adopts the term before it reports, so no earlier leader can assign it an address that the report lacks.
         let is_binding = round == Round::Vote;
         if is_binding {
+            // `observe_term` assumes that a term has a leader, but this candidate has not won yet.
             self.observe_term(term);
             self.election.vacate();
+            // The vote binds for longer than a usual campaign stays open, even if the clocks drift.
             self.election.vote_expiry = now + with_drift(self.timing.lengthened(VOTE_VALIDITY));
         }
 
@@ -605,6 +636,7 @@ impl Election {
 
 /// The normal form for the model checker: see [`relative`](super::relative).
 impl Election {
+    /// Moves all times to a fixed present. `Shift::moment` keeps a time's distance from now, up to a limit in the past.
     pub(super) fn shift(&mut self, shift: &Shift, last_heartbeat: Instant) {
         // A turn that had passed by the last heartbeat sets no deadline any more.
         for earliest_turn in [&mut self.vote_expiry, &mut self.retry_at] {
@@ -628,6 +660,7 @@ impl Election {
         }
     }
 
+    /// Replaces each counter by the value that `map` returns for it.
     pub(super) fn renumber(&mut self, me: Member, map: &mut Renumber<'_>) {
         self.term.renumber(map);
         self.resigned.renumber(map);
@@ -672,6 +705,7 @@ mod tests {
 
         // The candidate has granted a heartbeat of the voter's second incarnation.
         let mut candidate = one_of_three(Member(0), 1);
+        // `(2, 1)` is that incarnation and the heartbeat's number, and `true` makes the voter eligible.
         candidate.grants.request(now, voter, (2, 1), Timing::NORMAL.requested(), true);
         candidate.campaign(now, Round::Vote, &mut out);
         let term = candidate.election.own_term().unwrap();

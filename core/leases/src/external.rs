@@ -8,13 +8,23 @@
 //! This file's part of the guarantee: a node carries its addresses over into a lease only if no leader can have
 //! assigned them to others. While the mode lasts, the protocol does not protect the addresses.
 //!
-//! The CTDB machine decides when to switch:
+//! The CTDB machine (`machine/who_serves/` in `core/ctdb`) decides when to switch, and calls `set_external`:
 //!
 //! 1. A node that supports leases announces that over TCP. One that has been connected for 2 s and has sent neither
 //!    this nor a heartbeat does not support them.
 //! 2. Once a majority knows of such a node, CTDB's takeover runs place the addresses. Heartbeats continue and request
 //!    30 s. There is no leader.
 //! 3. Leases take over again when no such node is left. No address is released for that.
+//!
+//! # Context
+//!
+//! Other files ask `External::is_active`, and `heartbeat.rs` calls `lease_began`. This file uses:
+//!
+//! - `term()` (`election.rs`): the latest *term*, one leader's period in office. Later terms compare as greater.
+//! - `grants.is_external` (`grants.rs`): whether a peer has an unexpired 30 s grant, which shows that it uses this mode.
+//! - `peers.reports()`: each peer's last description of itself. It is recent if the peer `is_live`, that is, has a grant.
+//! - `holdings.adopt` (`holdings.rs`): records addresses as assigned and held, without asking the host for anything.
+//! - `start_incarnation` (`lib.rs`): gives up the lease, and outside this mode also the addresses.
 
 use alloc::vec::Vec;
 
@@ -28,6 +38,7 @@ use super::relative::Renumber;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct External {
+    /// Whether CTDB's own mechanism places the addresses now.
     active: bool,
     /// The term when external placement last began.
     began_in: Term,
@@ -59,6 +70,7 @@ impl Leases {
 
         let switches_to_leases = has_mode_changed && !is_external;
         let loses_addresses = switches_to_leases && self.others_have_switched_first(now, &held);
+        // The addresses are adopted even if they are lost, so that the new incarnation reports them as being released.
         self.holdings.adopt(held, has_mode_changed);
 
         if loses_addresses {
@@ -76,6 +88,7 @@ impl Leases {
 
         let mut live_reports = self.peers.reports().iter().filter(|(member, _)| self.is_live(now, **member));
         live_reports.any(|(member, report)| {
+            // This is the number of the last assignment that the peer has accepted, or 0 if there is none.
             let follows_assignment = report.assignment > 0;
             let uses_leases = !self.grants.is_external(now, *member);
             follows_assignment
@@ -105,7 +118,8 @@ impl External {
 impl External {
     pub(super) fn normalize(&mut self) {
         if !self.active {
-            // Both terms are set again before they are compared.
+            // The next switch to this mode sets `began_in` again. `lease_began_in` is not set again if the lease
+            // continues, but it is then no later than `began_in`, and so compares like the zero term.
             *self = Self::default();
         }
     }

@@ -4,7 +4,8 @@
 //! rules do, as soon as the sides hear each other. A node *defers* by keeping a silence in which it neither grants nor
 //! votes. A *warning* is [`Message::ServedElsewhere`]. It is *first-hand* if its sender's own cluster serves.
 //!
-//! `voters.rs` and `membership/rivals.rs` implement parts of these rules.
+//! `voters.rs` implements rule 1. `membership/rivals.rs` and the caller rank the lists for rule 3, and implement rule 4
+//! and the check of a warning's address. This file has the rest of rules 2 and 3.
 //!
 //! 1. In CTDB mode a lease holder adopts a new nodes file one voter at a time, each step 0.72 s after a majority has
 //!    made the last. Meanwhile no address is assigned and no election is held. A node without a lease adopts the file
@@ -21,6 +22,21 @@
 //! 4. A host that the list does not name may reach only one node. That node therefore also sends the revocation for
 //!    addresses that its peers hold. If the host has no committed list, the node warns it as soon as a majority of its
 //!    own voters is running.
+//!
+//! # Context
+//!
+//! The cluster machine (`quorum/mod.rs`, `node/receiving.rs`) and the CTDB machine (`who_serves/majority.rs`) call the
+//! public methods. `dispatch.rs` passes in the warnings of nodes with the same list. This file uses:
+//!
+//! - `quarantine` (`quarantine.rs`), which holds both kinds of silence. The *start-up silence* (`is_starting`) lasts
+//!   until the grants that a restart has forgotten have expired. `defer` begins that again if it still lasts, and
+//!   silences a node without a majority's lease for half a lease. `is_quarantined` is true during either.
+//! - `start_incarnation` (`lib.rs`): gives up the lease and the served addresses, and increases the *incarnation*, the
+//!   number by which messages tell this node's successive leases apart.
+//! - `needs_permits` (`admission.rs`): whether a majority has to reserve each address for its holder, with a *permit*.
+//!
+//! A *revocation* here is `Message::Revoked`, which tells its receiver to release everything. A condition `plants.has(…)`
+//! is a deliberate bug for the tests. It is always false in a daemon.
 
 use alloc::vec::Vec;
 
@@ -48,6 +64,7 @@ impl Leases {
 
         match message {
             Message::Heartbeat { requested, number, report, .. } => {
+                // A delayed heartbeat may name addresses that its sender has released since.
                 let is_stale =
                     from.is_some_and(|from| self.grants.is_superseded(from, (report.incarnation, *number)));
                 // Addresses that an external mechanism has placed are not held under a lease.
@@ -60,6 +77,7 @@ impl Leases {
             Message::Revoked { incarnation } => {
                 // Rule 3: the other node has found an address on both, and has decided against this one.
                 let is_for_own_lease = *incarnation == self.incarnation && self.lease.is_held();
+                // The planted bug never obeys.
                 if is_for_own_lease && !prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
                     self.yield_to_foreign_list(now, out);
                 }
@@ -69,6 +87,7 @@ impl Leases {
                 self.defer_first_hand(now);
                 None
             }
+            // A second-hand warning counts only among nodes with the same list, like all messages of the protocol.
             Message::ServedElsewhere { by_sender: false }
             | Message::Grant { .. }
             | Message::ExpiryQuery { .. }
@@ -113,6 +132,7 @@ impl Leases {
             self.defer_first_hand(now);
         }
 
+        // This is evaluated last, because the node may just have yielded or deferred, and must then warn nobody.
         let is_established = self.serves_under_lease() && !self.is_quarantined(now);
         is_established.then_some(Message::ServedElsewhere { by_sender: true })
     }
@@ -132,6 +152,8 @@ impl Leases {
 
     /// Releases everything, and stays silent as behind a foreign list. The caller repeats this for as long as a node may
     /// serve that this one cannot agree with.
+    ///
+    /// A node without a lease only extends its silence.
     pub fn stand_back(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.poll_lease(now, out);
 
@@ -186,6 +208,8 @@ impl Leases {
     fn yield_to_foreign_list(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.resign(out);
         self.start_incarnation(out);
+        // Addresses that have stayed on the host after an earlier lease (`lapse.rs`) are not served, so they remain so
+        // far.
         self.holdings.release_kept(out);
         self.quarantine.restart_behind_foreign(now);
     }

@@ -11,6 +11,20 @@
 //! - After this node has confirmed that a grant has expired, it *suspends* the peer: it gives it no new grant while the
 //!   leader may still count the confirmation.
 //! - A revoked incarnation gets no grant. Only the two-node rule withdraws a revocation.
+//!
+//! # Context
+//!
+//! This file only keeps the records, and sends nothing. These files change them:
+//!
+//! - `heartbeat.rs` calls `request` for each heartbeat that it answers, and `reinstate` in a *pair*, where either of two
+//!   voters is a quorum (the *two-node rule*).
+//! - `dispatch.rs` and `leader.rs` call `suspend` when they confirm an expiry, and `revoke` once a majority has confirmed
+//!   it.
+//! - `death.rs` calls `end_after_death_notice`, and `membership/two_nodes.rs` calls `allow_for_own_lease` when a pair
+//!   ends.
+//!
+//! From `timing.rs` come `with_drift`, which adds 3 % and 1 ms, and `EXTERNAL_GRANT`, the 30 s that a node requests while
+//! CTDB's own mechanism places its addresses. The grants that this node has *received* are in `own_lease.rs`.
 
 use alloc::collections::BTreeSet;
 
@@ -26,6 +40,9 @@ use super::timing::{EXTERNAL_GRANT, with_drift};
 type HeartbeatId = (u64, u64);
 
 /// What this node has granted to one peer.
+///
+/// An entry can exist although nothing was granted, for example to hold a suspension. Its unset times are
+/// `Instant::START`, which is never in the future.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Grant {
@@ -92,6 +109,8 @@ impl Grants {
         is_eligible: bool,
     ) -> Verdict {
         let (incarnation, number) = heartbeat;
+        // The order of the checks matters. A sender learns that its incarnation is over even while it is denied, and a
+        // suspended one does not get `Reordered`, which is answered with a grant.
         if self.is_revoked(from, incarnation) {
             return Verdict::Revoked;
         }
@@ -190,7 +209,7 @@ impl Grants {
         self.members.get(&member).is_some_and(|grant| grant.external && now < grant.expiry)
     }
 
-    /// When the grant to `member` expires or has expired.
+    /// When the grant to `member` expires or has expired. If there was none, this is `None` or `Instant::START`.
     pub(super) fn expiry(&self, member: Member) -> Option<Instant> {
         self.members.get(&member).map(|grant| grant.expiry)
     }
@@ -235,6 +254,7 @@ impl Grants {
 
 /// For the model checker: see [`relative`](super::relative).
 impl Grants {
+    /// Moves all deadlines to a fixed present. Those that have passed become equal.
     pub(super) fn shift(&mut self, shift: &Shift) {
         for grant in self.members.values_mut() {
             shift.deadline(&mut grant.expiry);
@@ -243,6 +263,7 @@ impl Grants {
         }
     }
 
+    /// Replaces each counter by the value that `renumber` returns for its kind and its old value.
     pub(super) fn renumber(&mut self, renumber: &mut Renumber<'_>) {
         for (member, grant) in &mut self.members {
             // Heartbeats are counted per incarnation, so this needs the incarnation's old number.

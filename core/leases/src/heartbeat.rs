@@ -11,6 +11,28 @@
 //!   needs to silence the addresses. So they are silent before the grants expire ([`Leases::renew_lease`]).
 //! - A voter forgets its grants when it restarts. So it begins with a *start-up silence*, in which it grants nothing,
 //!   and it gives no lease a grant that would outlast such a silence ([`Leases::on_heartbeat`]).
+//!
+//! # Context
+//!
+//! `lib.rs` calls `send_heartbeat` when one is due. `dispatch.rs` calls `on_heartbeat`, and `renew_lease` for each grant.
+//! Any file with a change to report moves the next heartbeat forward with `Heartbeats::send_at`. This file uses:
+//!
+//! - `lease` (`own_lease.rs`), the grants that this node has *received*, and `grants` (`grants.rs`), those that it has
+//!   *given*. Both belong to an *incarnation*, the number that a node increases whenever it starts or loses its lease.
+//! - `peers` (`peers.rs`): each peer's last report and lists. A node *hears* a peer if any message has arrived within a
+//!   lease. It *reaches* the peer, which is then *live*, while it has given it an unexpired grant.
+//! - `schedule_retry` (`backoff.rs`): schedules the repetition of a heartbeat. In a large cluster it also sets
+//!   `backoff.not_before`, which holds back earlier heartbeats until `cancel_retry` clears it.
+//! - `is_quarantined` (`lib.rs`): true during the start-up silence, and while this node *defers* to nodes that serve
+//!   under another list of voters (`foreign_lists.rs`).
+//! - `observe_term` (`election.rs`), which adopts a later leader's *term*, and `lead` (`leading.rs`), which runs a round
+//!   if this node leads. Increasing `offers_changed` makes the caller compute the leader's *goal*, a node for each
+//!   address.
+//! - `pair.rs`: the rules for a *pair*, where either of two voters is a quorum, and both may hold an address after a
+//!   partition.
+//! - `EXTERNAL_GRANT` (`timing.rs`): the 30 s that a node requests while CTDB's own mechanism places its addresses.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use alloc::vec::Vec;
 
@@ -129,6 +151,8 @@ impl Leases {
     }
 
     /// This node's current report.
+    ///
+    /// This needs `&mut self`, because it first brings the published address lists up to date.
     pub(super) fn report(&mut self, now: Instant) -> Report {
         let Digested { digest, lists } = self.holdings.publish();
         Report {
@@ -194,9 +218,10 @@ impl Leases {
         if !self.lease.is_held() {
             self.begin_lease(now);
         }
+        // The first renewal under a new set of voters starts the wait before the next change (`voters.rs`).
         self.voters.renewed(now);
 
-        // The fence must have its deadline before the host adds any address.
+        // The fence must have its deadline before the host adds any address. The planted bug sets it too late.
         let fence_deadline =
             if self.plants.has(Plant::GuardWaits) { lease_end + self.timing.fence } else { lease_end };
         out.push(Effect::HoldUntil(fence_deadline));
@@ -218,6 +243,8 @@ impl Leases {
 
     /// Records that a node without a lease has obtained one.
     fn begin_lease(&mut self, now: Instant) {
+        // Assignments that answer this heartbeat or an earlier one are void, and the previous lease's fence may never
+        // act.
         self.lease.begin(self.heartbeats.number);
         self.external.lease_began(self.term());
         self.holdings.cancel_fence();
@@ -229,6 +256,7 @@ impl Leases {
 
     /// Whether this node sends its heartbeat right after that of `peer`. Aligned heartbeats cause fewer wake-ups.
     fn aligns_with(&self, peer: Member) -> bool {
+        // Only a lower number triggers a higher one, so two nodes cannot keep triggering each other.
         peer < self.me && self.voters().len() <= ALIGNED_VOTERS_MAX
     }
 }
@@ -253,6 +281,7 @@ impl Leases {
             self.learn_from_partner(now, &heartbeat, out);
         }
 
+        // A silent node learns from heartbeats, but gives neither a grant nor a denial for them.
         if self.is_quarantined(now) {
             self.warn_of_foreign_list(now, from, out);
             return;
@@ -276,6 +305,7 @@ impl Leases {
             self.retry_soon(now);
         }
 
+        // The leader's heartbeat names the nodes that block it, and that must get no grants (`leader/blocking.rs`).
         if heartbeat.is_from_leader_of(self.term()) && !self.leads() {
             self.peers.exclude(now, heartbeat.excluded);
         }
@@ -305,6 +335,8 @@ impl Leases {
             self.pair.mutual_at = Some(now);
         }
 
+        // An outdated heartbeat must neither shorten the wait for the partner nor make this node release anything.
+        // `note_early_claims` records who has served first, and `resolve_pair_conflict` may release all addresses.
         if !self.is_heartbeat_overtaken(now, from, (report.incarnation, number)) {
             self.pair.partner_requests = heartbeat.requested;
             self.note_early_claims(from, report);
@@ -316,6 +348,7 @@ impl Leases {
 
     /// The length of the grant for a request, without the margin for drift; `None` if this node must not give it.
     fn grant_length(&self, requested: Duration) -> Option<Duration> {
+        // The planted bug leaves out the fence time.
         if self.plants.has(Plant::NoMargin) {
             return Some(self.timing.lease);
         }
@@ -368,17 +401,20 @@ impl Leases {
         let is_eligible = is_two_way && !is_excluded;
 
         match self.grants.request(now, from, (incarnation, number), length, is_eligible) {
+            // A denial leaves a spared partner its addresses, whereas `Revoked` makes the sender release them all.
             Verdict::Revoked if is_spared => self.reply(from, DENIAL, incarnation, out),
             Verdict::Revoked => out.push(Effect::Send(from, Message::Revoked { incarnation })),
             Verdict::Denied => self.reply(from, DENIAL, incarnation, out),
             Verdict::Superseded(later_incarnation) => self.reply(from, DENIAL, later_incarnation, out),
             Verdict::Reordered => self.reply(from, number, incarnation, out),
             Verdict::Granted => {
+                // The planted bug lets a short request end an earlier, longer grant.
                 if self.plants.has(Plant::GrantShrinks) {
                     self.grants.cut_short(from, now + with_drift(length));
                 }
                 self.reply(from, number, incarnation, out);
 
+                // This finds out who keeps an address that both hold. It needs the previous report, so it comes first.
                 if self.mode() == Mode::Pair {
                     self.compare_claims(from, was_live, &heartbeat.report);
                 }
@@ -422,6 +458,7 @@ impl Leases {
             is_news_to_leader = leader.record_report(from, &report);
         }
 
+        // The leader of a pair discards a goal that was made without the partner, before its round could act on that.
         if self.mode() == Mode::Pair {
             self.on_partner_report(from, is_first_in_term);
         }
@@ -436,6 +473,7 @@ impl Leases {
     fn store_report(&mut self, from: Member, report: Report) {
         let previous = self.report_of(from);
         let affects_placement = previous.is_none_or(|previous| !leads_to_same_placement(previous, &report));
+        // The sender has a lease in a new incarnation, and no report has shown that incarnation without one.
         let has_missed_restart =
             report.leased && previous.is_some_and(|previous| previous.incarnation != report.incarnation);
 
@@ -444,6 +482,7 @@ impl Leases {
         }
 
         // The leader has made its placement for an earlier daemon, whose successor may be drained or unhealthy.
+        // `can_be_undone` is true in clusters whose nodes may keep their addresses after a lease has ended (`lapse.rs`).
         if has_missed_restart
             && self.lapses.can_be_undone()
             && !self.plants.has(Plant::PlacementOutlivesRestart)
@@ -512,11 +551,13 @@ impl Heartbeats {
 
 /// For the model checker: see [`relative`](super::relative).
 impl Heartbeats {
+    /// Moves both times to a fixed present. `Shift::moment` keeps a time's distance from now, up to a limit in the past.
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.moment(&mut self.due);
         shift.moment(&mut self.sent_at);
     }
 
+    /// Replaces the heartbeat's number by what `renumber` returns for it. `heartbeats` names the kind of that counter.
     pub(super) fn renumber(&mut self, heartbeats: Count, renumber: &mut Renumber<'_>) {
         self.number = renumber(heartbeats, self.number);
     }

@@ -18,6 +18,23 @@
 //! - A node accepts only a current assignment, and only while it has a lease ([`Leases::on_assignment`]).
 //! - Heartbeats name an address until the host has removed it, or the fence has surely silenced it
 //!   ([`Holdings::publish`]). The leader waits for that before it assigns the address to another node.
+//!
+//! # Context
+//!
+//! The methods of `Leases` here decide, and those of `Holdings` do the bookkeeping. `dispatch.rs` and `leading.rs` pass
+//! in assignments, `lib.rs` the host's replies, and `heartbeat.rs` calls `acquire_assigned` at each renewal of the lease.
+//! `lapse.rs` keeps addresses, `admission.rs` admits them, and `external.rs` calls `adopt`. This file uses:
+//!
+//! - `Hosted` (`hosted.rs`): the map from addresses to the states above. *Served* means `Acquiring` or `Held`.
+//! - `Lists` (`lists.rs`): `holds` is the assignment, `coming` the part of it that is not ready, and `leaving` what the
+//!   host has beyond it. The other lists are the caller's *offers*, which only guide placement. A *digest* is their hash.
+//! - `incarnation`, which increases whenever this node starts or loses its lease, and `term()`, the latest leader's
+//!   period in office (`election.rs`).
+//! - `needs_admission` (`admission.rs`), and `pair` for a cluster in which either of two voters is a quorum.
+//! - `heartbeats.send_at(now)`: makes a heartbeat due, which reports the change.
+//! - `difference(a, b)`: the items of `a` that `b` lacks. Both must be in ascending order.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -33,6 +50,10 @@ use super::relative::{Count, Renumber, Shift};
 use super::{Effect, Leases, Member, Mode, Plant};
 
 /// This node's assignment, and the addresses on its host.
+///
+/// When a lease ends, two independent timers start. At `fenced_at` the `fenced` addresses are forgotten, and
+/// `kept_omitted` is set if any are kept; a new lease cancels that timer and clears the flag. At `kept_until` the
+/// addresses that are still kept are released.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Holdings {
@@ -47,8 +68,12 @@ pub(super) struct Holdings {
     #[cfg_attr(feature = "serde", serde(default))]
     admitted: Addresses,
     /// The addresses that heartbeats report as not acquired yet, even if the host has them.
+    ///
+    /// The caller sets them, for example until a cloud provider has confirmed that it routes an address to this host.
     unverified: Addresses,
     /// Whether there may be an assigned address to acquire. This saves comparing both sets at every renewal.
+    ///
+    /// Whatever may leave an assigned address missing sets it, and `acquire` clears it.
     #[cfg_attr(feature = "serde", serde(alias = "incomplete"))]
     may_have_missing: bool,
     /// Whether the last call of [`Self::acquire`] was limited to admitted addresses.
@@ -63,7 +88,7 @@ pub(super) struct Holdings {
     /// Whether heartbeats omit the kept addresses: the fence has silenced them, and there is no lease to serve them
     /// with.
     kept_omitted: bool,
-    /// Counts the changes of everything from which `published` is computed.
+    /// Counts the changes from which `holds`, `coming` and `leaving` are computed. `offer` updates `published` directly.
     changes: u64,
     /// The address lists for heartbeats.
     published: Digested,
@@ -127,6 +152,7 @@ impl Leases {
         if assignment.term < self.term() {
             return;
         }
+        // The planted bug obeys a stale assignment.
         if self.is_stale_assignment(&assignment) && !self.plants.has(Plant::LateOrderObeyed) {
             return;
         }
@@ -141,6 +167,7 @@ impl Leases {
         }
 
         let Assignment { number, addresses, .. } = assignment;
+        // A retired node is about to exit: see `retire`.
         if self.is_retired && !addresses.is_empty() {
             // This node still acknowledges the assignment, or the leader would count its addresses as held until the
             // lease has expired. It does not do so at once, because the leader may answer with the same assignment each
@@ -164,6 +191,7 @@ impl Leases {
     /// Whether the leader may have given the addresses of an assignment to another node since it sent it.
     fn is_stale_assignment(&self, assignment: &Assignment) -> bool {
         let is_for_other_incarnation = assignment.incarnation != self.incarnation;
+        // The leader sent it before it had granted any heartbeat of this lease, and may have revoked this node since.
         let predates_lease = self.lease.began_after(assignment.granted_heartbeat);
         let is_overtaken =
             assignment.term == self.term() && assignment.number <= self.holdings.assignment_number;
@@ -173,6 +201,8 @@ impl Leases {
 
     /// Whether this node is in a state to follow the leader's assignments.
     fn may_accept_assignment(&self, now: Instant) -> bool {
+        // CTDB's own mechanism places the addresses, or nodes with other voters may serve them (`foreign_lists.rs`), or
+        // this assignment's leader may have been replaced.
         if self.external.is_active()
             || self.defers_to_foreign_list(now)
             || self.may_have_forgotten_a_term(now)
@@ -190,6 +220,7 @@ impl Leases {
     /// ends with the start-up silence, or when a quorum of *other* voters has granted: one of them knows the later
     /// term, and has passed it on with its grant.
     fn may_have_forgotten_a_term(&self, now: Instant) -> bool {
+        // `renewed_at` counts only other voters. A lease needs one fewer of them, because this node counts itself.
         self.is_quarantined(now)
             && self.mode() == Mode::Majority
             && self.lease.renewed_at(self.voters.quorum()).is_none()
@@ -333,7 +364,7 @@ impl Holdings {
         self.hosted.all_in(State::Releasing)
     }
 
-    /// Whether any of these addresses is assigned to this node.
+    /// Whether any of these addresses is assigned to this node, whether or not the host has it.
     pub(super) fn overlaps(&self, addresses: &Addresses) -> bool {
         addresses.iter().any(|address| self.assigned.contains(address))
     }
@@ -378,7 +409,8 @@ impl Holdings {
         self.published.clone()
     }
 
-    /// Computes the lists. Every address that may answer on the host is either in `holds` or in `leaving`.
+    /// Computes the lists. Every address that may answer on the host is either in `holds` or in `leaving`. The offers are
+    /// copied from the last lists.
     fn current_lists(&self) -> Lists {
         let ready = difference(self.hosted.all_in(State::Held), self.unverified.iter().copied());
         let coming = difference(self.assigned.iter().copied(), ready).collect();
@@ -394,6 +426,8 @@ impl Holdings {
     }
 
     /// Publishes which addresses this node can serve, and how well. Returns whether that has changed.
+    ///
+    /// It ignores `holds`, `coming` and `leaving` of `offered`. The comparison must name every other field of `Lists`.
     pub(super) fn offer(&mut self, offered: &Lists) -> bool {
         let published: &Lists = self.lists();
         let is_unchanged = published.offers == offered.offers
@@ -439,6 +473,8 @@ impl Holdings {
     }
 
     /// Starts a new incarnation, which releases all served addresses unless it `keeps_addresses`.
+    ///
+    /// That is true only while CTDB's own mechanism places them. Addresses in the state `Kept` stay in either case.
     pub(super) fn restart(&mut self, keeps_addresses: bool, out: &mut Vec<Effect>) {
         if !keeps_addresses {
             self.assigned.clear();
@@ -627,6 +663,7 @@ impl Holdings {
 
 /// For the model checker: see [`relative`](super::relative).
 impl Holdings {
+    /// Moves all times to a fixed present, and resets the counts of changes.
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.moment(&mut self.fenced_at);
         self.kept_until = self.kept_until().unwrap_or(Instant::NEVER);
@@ -637,6 +674,7 @@ impl Holdings {
         self.published_changes = 0;
     }
 
+    /// Replaces the assignment's number, which is one of `leader`'s, by what `renumber` returns for it.
     pub(super) fn renumber(&mut self, leader: Member, renumber: &mut Renumber<'_>) {
         self.assignment_number = renumber(Count::Assignment(leader), self.assignment_number);
     }

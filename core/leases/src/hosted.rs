@@ -1,8 +1,11 @@
 //! The addresses that the host has or may have, each with its state.
 //!
 //! The host adds and removes addresses asynchronously. An address is in this table from the moment when the host is
-//! asked to add it, until the host has removed it or the fence has surely silenced it. So the table includes every
-//! address that may answer. This file only stores the states; [`holdings`](super::holdings) changes them.
+//! asked to add it, until the host has removed it. One that is being released also leaves the table once the *fence*,
+//! which silences all addresses when this node's lease ends, has surely acted. A `Kept` address stays although it is
+//! silenced. So the table includes every address that may answer.
+//!
+//! This file only stores the states. [`holdings`](super::holdings), its only owner, changes them, and has their diagram.
 
 use core::net::IpAddr;
 
@@ -18,12 +21,13 @@ pub(super) enum State {
     Held,
     /// The host was asked to remove the address, and has not reported that yet.
     Releasing,
-    /// The lease has expired, but the address stays on the host, where the packet fence silences it.
+    /// The lease has expired, but the address stays on the host in case this node gets it back (`lapse.rs`). The packet
+    /// fence, a filter in the kernel, silences it meanwhile.
     Kept,
 }
 
 impl State {
-    /// The number of variants.
+    /// The number of variants. `Hosted::counts` is indexed by `state as usize`.
     const COUNT: usize = 4;
 
     /// Whether this node is meant to serve an address in this state.

@@ -26,6 +26,19 @@
 //!
 //! A fence that fails, a shutdown, the node's removal or a change to another cluster's list removes the kept addresses
 //! at once. The planted bug `lease-revives` skips the assignment.
+//!
+//! # Context
+//!
+//! `lib.rs` calls `lapse` and `poll_kept` before it handles any input. This file begins step 1 and does step 5. The
+//! caller sets the time (`quorum/fence.rs` in `core/cluster`) and does the rest of step 1. Steps 2 and 4 are in
+//! `holdings.rs`, and step 3 is in `leader.rs`. The *guard* is a process that removes the addresses if the daemon does
+//! not. This file uses:
+//!
+//! - `holdings` (`holdings.rs`): `keep` turns the held addresses into kept ones, `release_kept` has those removed, and
+//!   `expect_fence` counts the addresses being released as gone at a given time.
+//! - `start_incarnation` (`lib.rs`): increases the incarnation, and drops the grants, the assignment and any leadership.
+//! - `mode()` (`voters.rs`): `Majority`, unless one node is a quorum, as a single voter or in a pair.
+//! - `external.is_active()`: whether CTDB's own mechanism places the addresses, which then do not depend on a lease.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -41,6 +54,8 @@ use super::{Effect, Leases, Mode, Plant};
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Lapses {
     /// How long this node keeps addresses, which may be zero; `None` in a cluster in which no node keeps any.
+    ///
+    /// Even with zero, this node as the leader has to allow for other nodes that keep theirs.
     keep_for: Option<Duration>,
     /// Whether the last lease has lapsed in a cluster that can undo that, and no other lease has begun.
     lapsed: bool,
@@ -91,17 +106,22 @@ impl Leases {
         let keeps_addresses = now < keep_until;
 
         if self.mode().is_quorum_alone() {
-            // Only a stall ends such a lease, and the next one begins before this node reads any queued message.
+            // Only a stall ends such a lease, and the next one begins before this node reads any queued message. If it
+            // has no committed node list and was still listening for an existing cluster, it therefore has to listen
+            // again.
             self.quarantine.record_stall(self.heartbeats.sent_at(), now, &self.timing);
         }
 
-        // Only held addresses can be kept. Those that the host is still adding are released in any case.
+        // Only held addresses can be kept. Those that the host is still adding are released in any case. `keep` comes
+        // first, because `release_all` takes whatever is still served.
         self.lease.lose();
         if keeps_addresses {
             self.holdings.keep(keep_until, out);
         }
         self.release_all(out);
 
+        // A daemon always takes the first branch. The deliberate bug for the tests goes on with the old incarnation, or
+        // serves the kept addresses again without an assignment.
         if !self.plants.has(Plant::LeaseRevives) {
             self.start_incarnation(out);
         } else if keeps_addresses {
@@ -109,6 +129,7 @@ impl Leases {
             self.holdings.revive_kept();
         }
 
+        // A new incarnation is a follower already, so this matters only with that bug.
         self.election.step_down();
         self.holdings.expect_fence(now + self.timing.fence);
         self.lapses.lapsed = self.lapses.can_be_undone() && self.mode() == Mode::Majority;
@@ -128,6 +149,7 @@ impl Leases {
     pub(super) fn postpone_campaign_after_lapse(&mut self, now: Instant) {
         if self.lapses.lapsed {
             self.lapses.lapsed = false;
+            // Two intervals give each other node time for a retry of its heartbeat, and for the grants.
             self.postpone_campaign(now + self.retry_interval(now).times(2));
         }
     }
@@ -137,6 +159,7 @@ impl Report {
     /// Whether the sender has a lease and waits for its first assignment, with addresses that it has not released.
     pub fn is_resuming(&self) -> bool {
         let lists = self.lists();
+        // `assignment` is 0 until one is accepted. Kept addresses are reported in `leaving`, since they are not assigned.
         let awaits_assignment = self.leased && self.assignment == 0 && lists.holds.is_empty();
         awaits_assignment && !lists.leaving.is_empty()
     }

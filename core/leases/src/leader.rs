@@ -19,6 +19,25 @@
 //!
 //! Where a single node is a quorum, as in a pair, nobody can confirm an expiry. The leader then revokes a node after a
 //! timeout, and these rules alone do not prevent split brain.
+//!
+//! # Context
+//!
+//! `election.rs` creates the `Leader`, and `leading.rs` runs its rounds and lends it the rest of the node as a `View`.
+//! Reports come from `heartbeat.rs` and from votes, and confirmations from `dispatch.rs`. A *term* is one leader's period
+//! in office. This file uses:
+//!
+//! - `leader/blocking.rs`: `track_blocking` and `record_progress`, which *exclude* a node from all grants if it keeps the
+//!   leader waiting, and `better_leader`, which finds a better connected successor.
+//! - `Grants` (`grants.rs`): the grants that this node has given. `suspend` denies a node new ones for a time, `revoke`
+//!   refuses an incarnation for good, and `is_dead` says that its daemon is known to have died.
+//! - `Timing` (`timing.rs`): `shortened` scales a delay down for short leases, `lengthened` up for long ones, and
+//!   `scaled` does both. With the normal timing none changes it, and a confirmation is valid for 100 ms at first, and 700
+//!   ms at most.
+//! - `lapse.rs`: a node whose lease ends may *keep* its addresses on the host, silenced by its *fence*. It reports them
+//!   as not released, and is *resuming* from its next lease until its first assignment.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon. `leader/reckless.rs` is
+//! such a bug too, and only the model checker uses `leader/relative.rs`.
 
 mod blocking;
 mod reckless;
@@ -48,11 +67,16 @@ const ASSIGNMENT_RESEND: Duration = Duration::from_millis(50);
 const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 
 // Voters deny a node all grants while their confirmations are valid. Between two queries there must be room for a
-// heartbeat, or a node that is back would never get a lease.
+// heartbeat, or a node that is back would never get a lease. The 5 % cover the margin for clock drift that voters add to
+// the validity, and the 20 % a heartbeat that is late.
 const _: () =
     assert!(QUERY_INTERVAL.0 > CONFIRMATION_VALIDITY.0 * 105 / 100 + Timing::NORMAL.heartbeat.0 * 12 / 10);
 
 /// The state that a node has only while it leads. Each term starts with a new one.
+///
+/// `goal` is set by the caller, `replan` says that the assignments lag behind the goal or the records, and
+/// `goal_outdated` says that the caller has to be asked for a goal. A round clears `replan`, and `leading.rs` takes
+/// `goal_outdated`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Leader {
@@ -72,7 +96,7 @@ pub(super) struct Leader {
     goal: Option<BTreeMap<IpAddr, Member>>,
     /// Whether the assignments have to be computed again.
     replan: bool,
-    /// When each node was last sent its latest assignment.
+    /// When each node was last sent its latest assignment. A new assignment removes the entry, so that it is due at once.
     sent: SortedMap<Member, Instant>,
     /// The recent revocations, which the leader repeats with its heartbeats.
     revoked: Vec<Revocation>,
@@ -151,7 +175,7 @@ struct ExpiryQuery {
     /// Confirmations repeat this number, so that those of an earlier query do not count.
     number: u64,
     started_at: Instant,
-    /// When the query was last sent.
+    /// When the query was last sent; `Instant::START` until the first time.
     sent: Instant,
     /// For how long after `started_at` confirmations count. It doubles with each query that gets too few.
     validity: Duration,
@@ -168,7 +192,8 @@ impl ExpiryQuery {
 
     /// Whether the leader may replace this query with a new one.
     fn is_due_for_replacement(&self, now: Instant, timing: &Timing) -> bool {
-        // The interval grows with the validity, which preserves the gap in which the node can get grants.
+        // The interval grows with the validity, which preserves the gap in which the node can get grants. The 5 % cover
+        // the voters' margin for clock drift.
         let extra_validity = self.validity.0.saturating_sub(timing.scaled(CONFIRMATION_VALIDITY).0);
         let interval = timing.scaled(QUERY_INTERVAL) + Duration(extra_validity * 105 / 100);
         now.since(self.started_at) >= interval
@@ -264,7 +289,8 @@ impl Leader {
         }
     }
 
-    /// Assigns nothing until the caller has set a new goal.
+    /// Assigns nothing until the caller has set a new goal. Unlike `discard_outdated_goal` this does not ask for one, so
+    /// whoever calls it has to increase `Leases::offers_changed`.
     pub(super) fn clear_goal(&mut self) {
         self.goal = None;
     }
@@ -395,6 +421,7 @@ impl Leader {
             self.discard_outdated_goal();
         }
 
+        // The round computes both anew. The check above needed the last round's `unreachable`.
         self.unreachable.clear();
         self.due = Instant::NEVER;
         for &voter in voters.iter().filter(|voter| **voter != me) {
@@ -514,13 +541,15 @@ impl Leader {
 
         // Many nodes that fall silent together are more often overloaded than lost, so the leader repeats its queries less
         // often. It still repeats each in time for a confirmation to count.
+        // The interval is the usual one for every three queries, but at most 60 % of the validity.
         let usual = view.timing.shortened(QUERY_RESEND);
         let slowed = usual.times(running_queries.div_ceil(3) as u64);
         let longest = Duration(query.validity.0 * 3 / 5);
         let mut interval = slowed.min(longest).max(usual);
 
         // A voter ignores a query that has overtaken the node's death notice. Nothing else delays such a failover, so the
-        // first repetition comes early.
+        // first repetition comes early: after a sixth of the interval, normally 5 ms. The last two conditions select the
+        // first query about the node, which has not been repeated yet.
         let may_overtake_death_notice = view.grants.is_dead(member)
             && query.validity == view.timing.scaled(CONFIRMATION_VALIDITY)
             && query.sent <= query.started_at;
@@ -562,6 +591,8 @@ impl Leader {
     }
 
     /// Discards the running expiry queries with their confirmations.
+    ///
+    /// This happens when the voters change, since confirmations of the old and the new ones must not add up.
     pub(super) fn discard_queries(&mut self) {
         self.queries.clear();
         self.replan = true;
@@ -576,6 +607,7 @@ impl Leader {
         out: &mut Vec<Effect>,
     ) {
         self.queries.remove(&member);
+        // The default record has no incarnation and no addresses, which marks the node as expired.
         self.nodes.insert(member, NodeRecord::default());
         self.replan = true;
 
@@ -597,6 +629,8 @@ impl Leader {
     }
 
     /// Forgets that a node's lease has expired. No address moves until the node has reported or has been revoked again.
+    ///
+    /// `membership/two_nodes.rs` calls this, because a node of a pair can have a lease without any grant.
     pub(super) fn forget_expiry(&mut self, member: Member) {
         if self.is_expired(member) {
             self.nodes.remove(&member);
@@ -629,7 +663,8 @@ impl Leader {
 
     /// Decides what each voter may hold now, and records the assignments that this takes.
     fn update_assignments(&mut self, view: &mut View<'_>) {
-        // A voter without a record may have any address, and so may a removed voter while the leader is frozen.
+        // A voter without a record may have any address, and so may a removed voter while the leader is frozen. The
+        // planted bug ignores both.
         let knows_all_holders = view.plants.has(Plant::GivesUnheard)
             || (!self.frozen && view.voters.iter().all(|voter| self.has_record_of(*voter)));
 
@@ -703,6 +738,7 @@ impl Leader {
     fn record_assignment(&mut self, view: &mut View<'_>, member: Member, addresses: Addresses) {
         let Some(node) = self.nodes.get_mut(&member) else { return };
         let Some(incarnation) = node.incarnation else { return };
+        // A node without a lease would ignore the assignment.
         if !node.leased && !view.plants.has(Plant::EarlyOrderKept) {
             return;
         }
@@ -768,6 +804,7 @@ fn next_holder(claims: &[Claim], target: Member) -> Option<Member> {
     }
 
     // One other node has it. The target waits until that node reports that it has released it.
+    // `claims` is not empty here, or the first case would have applied.
     if all_belong_to(claims, claims[0].member) {
         return None;
     }
@@ -801,6 +838,7 @@ impl Leader {
         assert_eq!(self.term, term, "a leader steps down when it learns of a later term");
 
         for ((member, incarnation), pending) in &self.assignments {
+            // The appended number also checks that none exceeds the last one given out.
             let numbers = pending.iter().map(|assignment| assignment.number).chain([last_number + 1]);
             assert!(numbers.is_sorted_by(|earlier, later| earlier < later), "assignment numbers increase");
 

@@ -7,6 +7,21 @@
 //!
 //! A node *hears* another if it has recently received any message from it. It *reaches* another, which is then *live*, if it
 //! has given it a grant that has not expired. That takes a link that works both ways.
+//!
+//! # Context
+//!
+//! The caller sets the goal with `assign` (`placement/` in `core/cluster`). `lead` runs with each own heartbeat, when the
+//! leader's timer is due, and whenever a report, a vote, a confirmation or a death notice may allow progress. This file
+//! uses:
+//!
+//! - `election` (`election.rs`): owns the `Leader` while this node leads. `transfer_leadership` resigns and names a
+//!   successor, which still has to win an election.
+//! - `Report` (`message.rs`): a node's description of itself. `leased` says that it has a lease, and `lists().holds` is
+//!   its assignment. `peers.reports()` has the last one of each peer, however old.
+//! - `on_assignment` (`holdings.rs`): accepts an assignment, and acquires and releases addresses accordingly.
+//! - `voters_are_changing` (`voters.rs`): whether a removed voter may still have a lease, so that no address may move.
+//! - `peer_timeout` and `apart_at`: when the other node of a *pair*, where either is a quorum, counts as lost. The second
+//!   applies instead of the first if the caller admits each address (`admission.rs`).
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -55,6 +70,7 @@ impl Leases {
     pub fn anticipate_assignments(&self, reports: &mut [(Member, Report)]) {
         let Some(leader) = self.election.as_leader() else { return };
 
+        // The loop uses indices, because it reads all reports in order to change one.
         for index in 0..reports.len() {
             let (member, report) = &reports[index];
             let Some(assigned) = leader.assignment_in_flight(*member, report) else { continue };
@@ -90,6 +106,7 @@ impl Leases {
         leader.set_frozen(voters_are_changing);
         leader.record_report(self.me, &own_report);
 
+        // `out` may hold earlier effects. Only those of this round are searched for the leader's own assignments.
         let first_new_effect = out.len();
         let unreachable_before = leader.unreachable().to_vec();
         let mut view = View {
@@ -108,7 +125,7 @@ impl Leases {
         };
         let successor = leader.poll(&mut view, out);
 
-        // The caller computes a new goal when this counter changes.
+        // The caller computes a new goal when this counter changes. `take_goal_outdated` also clears the leader's flag.
         let is_goal_outdated = leader.take_goal_outdated();
         if is_goal_outdated || leader.unreachable() != unreachable_before {
             self.offers_changed += 1;
@@ -177,6 +194,8 @@ impl Leases {
     }
 
     /// Transfers leadership to the best connected live lease holder among the `eligible` nodes, if there is one.
+    ///
+    /// `membership/changes.rs` calls this if the leader is about to leave, or its configuration is outvoted.
     pub(super) fn transfer_leadership_among(
         &mut self,
         now: Instant,

@@ -21,6 +21,14 @@
 //! - *Expiry query*: the leader's question whether a voter's grant to some node has expired. If a majority confirms
 //!   that, the leader *revokes* the node's incarnation.
 //! - *Exclusion*: the leader's instruction to stop granting to a node that blocks progress.
+//! - *Live*: a peer is live, and this node *reaches* it, while it has an unexpired grant from this node. This node merely
+//!   *hears* a peer from which any message has arrived recently.
+//! - *Lapse*: the end of a lease that was not renewed in time. Addresses may then be *kept*: they stay on the host,
+//!   silenced by the fence, in case the node gets them back.
+//! - *Quarantine*: any time in which a node does not grant, vote or confirm. It is the *start-up silence* (rule 6 below),
+//!   or the node *defers* to nodes that serve under another list of voters, or it *abstains* because its own list may not
+//!   be the real one.
+//! - *Pair*: two voters of which either is a quorum, under the *two-node rule*. Each is the other's *partner*.
 //!
 //! # How the protocol prevents split brain
 //!
@@ -64,7 +72,7 @@
 //!
 //! The other files are special cases, placement (`addresses/`) and support for tests. On a first reading, skip two
 //! things: branches on a [`Plant`], which is a deliberate bug that the tests must find, and the methods `shift` and
-//! `renumber`, which only the model checker calls.
+//! `renumber`, which only the model checker calls. `plants.has(…)` is always false in a daemon.
 //!
 //! # Prior work, and where this differs
 //!
@@ -79,7 +87,7 @@
 //! - **Membership** changes one voter at a time, like Raft's single-server changes (section 4.1), and a leader first
 //!   commits a list of its own term. Unlike in Raft a list takes effect when it is committed, not when it is received,
 //!   and the next change waits until leases granted under the previous list have expired ([`membership`]).
-//! - **Two nodes** can opt out of the majority ([`Config::pairs`]), at the price of split brain during a partition.
+//! - **Two nodes** can opt out of the majority ([`Config::two_node_rule`]), at the price of split brain during a partition.
 //!
 //! **This crate is internal, and promises no stability.**
 #![no_std]
@@ -224,6 +232,9 @@ pub enum Effect {
 }
 
 /// One node's state in the lease protocol.
+///
+/// Each part is defined in the file of its name, except `heartbeats` (`heartbeat.rs`), `lease` (`own_lease.rs`), `lapses`
+/// (`lapse.rs`), `extension` (`long_grants.rs`) and `plants` (`planted.rs`).
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Leases {
@@ -265,7 +276,8 @@ pub struct Leases {
     extension: Extension,
     /// The last number given to an assignment or an expiry query. It is never reset.
     sequence: u64,
-    /// Counts changes of anything that placement depends on.
+    /// Counts changes of anything that placement depends on: this node's offers, the peers' reports, and whom the leader
+    /// reaches. The caller polls it.
     offers_changed: u64,
 }
 
@@ -342,6 +354,8 @@ impl Leases {
     /// When the next [`Input::Wake`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Instant {
+        // The next heartbeat, the end of the lease, this node's turn to campaign, the leader's next round (or the loss of
+        // the leader), and the release of kept addresses.
         self.heartbeat_due()
             .min(self.lease_end().unwrap_or(Instant::NEVER))
             .min(self.campaign_deadline().unwrap_or(Instant::NEVER))
@@ -355,6 +369,7 @@ impl Leases {
             self.lapse(now, out);
         }
 
+        // Kept addresses are released when their time is up, and those that the fence has silenced count as released.
         self.poll_kept(now, out);
         self.holdings.poll_fence(now);
     }
@@ -424,11 +439,16 @@ impl Leases {
             release_allowance: self.timing.release_allowance.max(timing.release_allowance),
             ..timing
         };
+        // This discards the grants received, which were requested for the old timing, and keeps only the end of the
+        // lease.
         self.lease.carry_over(lease_end);
         self.heartbeats.send_at(now);
     }
 
     /// Whether a lease has begun in this incarnation, and has not expired.
+    ///
+    /// `lease.is_held()` alone is a flag that stays set until the expiry is handled. `has_lease` alone looks only at the
+    /// grants, and can be true before `renew_lease` has begun the lease.
     fn holds_unexpired_lease(&self, now: Instant) -> bool {
         self.lease.is_held() && self.has_lease(now)
     }
@@ -446,6 +466,7 @@ impl Leases {
         }
 
         let needed = self.voters.quorum() - 1;
+        // The planted bug needs no more grants than there are live voters.
         if self.plants.has(Plant::LivingMajority) {
             return needed.min(self.recently_live(now).max(1));
         }
@@ -472,6 +493,8 @@ impl Leases {
     }
 
     /// Starts a new incarnation: a follower without a lease or an assignment.
+    ///
+    /// It releases the served addresses, but not the kept ones.
     fn start_incarnation(&mut self, out: &mut Vec<Effect>) {
         self.incarnation = self.incarnation.saturating_add(1);
 
@@ -519,6 +542,9 @@ impl Leases {
     }
 
     /// How long after its last heartbeat a peer with this node's timing has surely lost its lease.
+    ///
+    /// It applies where one node is a quorum. `partner_requests` is the grant that the partner last asked for, so that a
+    /// node with a short timing allows for a slower partner.
     #[must_use]
     pub fn peer_timeout(&self) -> Duration {
         with_drift(peer_silence(self.timing.requested(), self.pair.partner_requests))
@@ -531,6 +557,8 @@ impl Leases {
     }
 
     /// The reports of all live nodes. This node's comes last.
+    ///
+    /// This needs `&mut self`, because it first brings this node's address lists up to date.
     pub fn reports(&mut self, now: Instant) -> Vec<(Member, Report)> {
         let own_report = self.report(now);
 

@@ -5,6 +5,18 @@
 //!
 //! The lists can be long, so a heartbeat carries them only until its receiver has acknowledged their *digest*, a hash of their
 //! encoding. Addresses are encoded in *blocks*: the addresses of a block differ only in their last byte.
+//!
+//! # Context
+//!
+//! `holdings.rs` computes `holds`, `coming` and `leaving` from the leader's *assignment* and the host's progress. The
+//! caller supplies the rest through `Leases::offer`. `message.rs` embeds the encoding in each report.
+//!
+//! A *rank* says how well a node could serve an address. From the best to the worst, the five disjoint lists are `offers`
+//! (`Rank::Full`), `failed` (`LastResort`), `refused` (`Impaired`), `cut_off` and `useless`. Despite their names,
+//! `failed` and `refused` addresses can still be placed on the node. `Lists::impaired` in `ranks.rs` unites the last
+//! three.
+//!
+//! `difference(a, b)` yields the items of `a` that `b` lacks. Both must be in ascending order.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -22,7 +34,7 @@ pub type CheckResults = SortedMap<u64, bool>;
 /// The most addresses that a cluster can serve by leases.
 pub const SERVED_MAX: usize = 5_000;
 
-/// The most addresses in one list.
+/// The most addresses that the decoder accepts in one list. Users meet the smaller `SERVED_MAX` first.
 const ADDRESSES_MAX: usize = 20_000;
 /// The most bytes of lists that fit into a datagram beside its other fields.
 const ENCODED_MAX: usize = 64_000;
@@ -34,6 +46,7 @@ pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
     if addresses.len() > SERVED_MAX {
         Some("at most 5000")
     } else if !Lists::fit_datagram(addresses) {
+        // Such an address takes a block of 18 bytes in both `holds` and `offers`, so a few more than 1,700 fit.
         Some("at most 1700 IPv6 addresses, unless they differ only in the last byte")
     } else {
         None
@@ -46,7 +59,8 @@ pub fn exceeded_limit(addresses: &Addresses) -> Option<&'static str> {
 pub struct Lists {
     /// The node's assignment: the addresses that it holds or may still acquire.
     pub holds: Addresses,
-    /// The assigned addresses that the host has not added yet, or whose claim is not verified.
+    /// The assigned addresses that the host has not added yet, or that the caller has not verified
+    /// (`Leases::set_unverified`). This must be a subset of `holds`, because it is encoded as a bitmap over that.
     pub coming: Addresses,
     /// Unassigned addresses that the host has not removed yet.
     pub leaving: Addresses,
@@ -133,6 +147,7 @@ impl Lists {
             put_addresses(out, list);
         }
 
+        // The parts have no tags, so an empty one is still written if a later one follows.
         if !checks.is_empty() || !below_impaired.is_empty() {
             put_checks(out, checks);
         }
@@ -264,6 +279,7 @@ const V6_HEADER_BYTES: usize = 1 + 15 + 1;
 /// Encodes a set of addresses: the number of its blocks, and then each block.
 pub fn put_addresses(out: &mut Writer<'_>, addresses: &Addresses) {
     let count_position = out.position();
+    // A placeholder for the number of blocks, which is filled in at the end.
     out.u32_le(0);
 
     let mut blocks = 0;
@@ -355,6 +371,7 @@ fn take_block(reader: &mut Reader<'_>, addresses: &mut Vec<IpAddr>) -> Result<()
     Ok(())
 }
 
+/// Whether two addresses have the same family, and differ at most in their last byte.
 const fn is_same_block(first: &IpAddr, second: &IpAddr) -> bool {
     match (first, second) {
         (IpAddr::V4(first), IpAddr::V4(second)) => first.to_bits() >> 8 == second.to_bits() >> 8,

@@ -4,8 +4,10 @@
 //! the longest grant. Grants for a `timing` above 560 ms would outlast the usual silence, so they need an *extension*
 //! of it.
 //!
-//! This file's part of the guarantee: a node gives no grant that its next start-up silence would not cover. The caller
-//! has to store the extension on disk before it raises the limit here, and to pass it in again after a restart.
+//! This file's part of the guarantee: a node gives no grant above `grant_limit`, which its next start-up silence covers.
+//! The caller has to store the extension on disk before it raises the limit here, and to pass it in again after a
+//! restart. There are three exceptions: the 30 s grants of `external.rs` and the grants in a pair, on which no address's
+//! safety rests, and an allowance that has not been stored (step 5).
 //!
 //! This file only holds the limits. The cluster machine carries out these steps, in its `quorum/grant_limit.rs` and
 //! `quorum/timing.rs`:
@@ -20,6 +22,18 @@
 //! 5. The *allowance* that the kernel fence and many addresses add to grants is stored with the limit, and waited out
 //!    in the same way. Grants do not wait for that write, since a full disk would then be an outage. A failure is
 //!    logged as `grant-limit-not-stored`.
+//!
+//! # Context
+//!
+//! A *grant* is a voter's commitment not to declare a peer's lease expired for some time. `grant_length` in
+//! `heartbeat.rs` enforces the limit, and `quarantine.rs` keeps the silence. The longest grant is the sum of three parts:
+//!
+//! - `LONGEST`, the 700 ms that apply to every cluster;
+//! - the *allowance*, which follows from this node's fence and number of addresses. `Timing::longest` includes it;
+//! - the *extension*, which the caller passes to `extend_grants`.
+//!
+//! The *limit* that the caller stores is a failover time, from which it computes the extension. `grant_limit` here is the
+//! whole sum. `with_drift` adds the margin for clock drift, 3 % and 1 ms.
 
 use standin_base::time::{Duration, Instant};
 
@@ -33,6 +47,8 @@ pub(super) struct Extension {
     /// The extension of the grants that this node gives.
     own: Duration,
     /// The extension of the grants that any node may have given. It is at least `own`.
+    ///
+    /// It decides how long this node waits, whereas `own` decides what it grants.
     any: Duration,
 }
 

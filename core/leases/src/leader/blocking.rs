@@ -17,6 +17,19 @@
 //!    exclusion ends without a revocation.
 //! 4. Only a majority of the other voters can confirm an expiry. If fewer have granted a heartbeat of the last second,
 //!    the node is not excluded, and a running exclusion ends as soon as the node grants one.
+//!
+//! # Context
+//!
+//! `Leader::poll` in `leader.rs` calls `track_blocking` for each other voter in each round, and does the handover.
+//! `heartbeat.rs` sends `excluded()` to the voters, and denies the grants. This file uses, from `leader.rs`:
+//!
+//! - `nodes`: each node's last *report* in this term. Its `incarnation` is `None` once the node is *revoked*, that is,
+//!   once its lease is known to have expired (`is_expired`). `accepted` is the last assignment that it has acknowledged.
+//! - `assignments`: those that are not acknowledged yet, by node and incarnation.
+//! - `View`: the rest of the leading node. `grants` are the grants that it has given, and `lease` those that it has
+//!   received. `peer_timeout` is set only where one node is a quorum, as in a *pair* of two voters.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use standin_base::time::{Duration, Instant};
 
@@ -33,6 +46,9 @@ const FIRST_EXCLUSION: Duration = Duration::from_secs(1);
 const EXCLUSION_DOUBLINGS_MAX: u32 = 6;
 
 /// Whether a node blocks the leader, and whether it is excluded.
+///
+/// A node is not blocking while both times are `None`, is waited for once `since` is set, and is excluded once
+/// `excluded_until` is. The end of the exclusion clears both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Blocked {
@@ -53,6 +69,7 @@ impl Blocked {
 
     fn begin_exclusion(&mut self, now: Instant) {
         let doublings = self.exclusions.min(EXCLUSION_DOUBLINGS_MAX);
+        // The shift doubles the length for each earlier exclusion.
         self.excluded_until = Some(now + FIRST_EXCLUSION.times(1 << doublings));
         self.exclusions += 1;
     }
@@ -119,6 +136,7 @@ impl Leader {
         }
 
         let waited = blocked.keep_waiting(now);
+        // Rule 2, unless rule 4 forbids it. The planted bug never excludes a node.
         if waited >= view.exclusion_delay()
             && !view.is_needed_for_majority(voter)
             && !view.plants.has(Plant::WaitsForEver)
@@ -126,6 +144,7 @@ impl Leader {
             blocked.begin_exclusion(now);
         }
 
+        // Rule 1. `lengthened` scales the time up for long leases.
         !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX)
     }
 
@@ -141,9 +160,11 @@ impl Leader {
 impl View<'_> {
     /// In a pair, the silence after which the partner counts as expired.
     fn pair_timeout(&self) -> Option<Duration> {
+        // The planted bug treats a pair like a majority.
         if self.plants.has(Plant::PartnerStaysExcluded) { None } else { self.peer_timeout }
     }
 
+    /// Whether one node is a quorum. A single voter has no others to track, so that means a pair here.
     fn is_pair(&self) -> bool {
         self.pair_timeout().is_some()
     }
@@ -170,6 +191,7 @@ impl View<'_> {
 
         let others =
             self.voters.iter().filter(|voter| **voter != member && self.has_granted_recently(**voter));
+        // A majority is more than half of all voters, and the node itself does not confirm its own expiry.
         others.count() <= self.voters.len() / 2
     }
 
@@ -180,6 +202,7 @@ impl View<'_> {
         });
         let (best, report) = candidates.max_by_key(|(_, report)| report.reaches.len())?;
 
+        // With an equal number, the two could hand leadership back and forth.
         (report.reaches.len() > self.reached.len()).then_some(*best)
     }
 }

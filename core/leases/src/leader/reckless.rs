@@ -2,6 +2,13 @@
 //!
 //! It shows that safety does not depend on the leader. Each node also needs the voters' permit for an address, or in a pair
 //! its partner's consent, and that alone must prevent split brain. No daemon runs this code.
+//!
+//! # Context
+//!
+//! If `is_planted`, `send_assignments` in `leader.rs` calls `assign_at_random` in place of the real plan. That reads the
+//! leader's `goal` (the node that should hold each address) and each node's `may_hold` (the addresses that it may hold
+//! already). `record_assignment` queues an assignment for a node with a lease, unless it would change nothing. A *permit*
+//! is a majority's reservation of one address for one node: see `admission.rs`.
 
 use standin_base::rng::Rng;
 use standin_base::time::Duration;
@@ -18,6 +25,8 @@ const LONG_PERIOD: Duration = Duration::from_secs(3);
 const CHANCE: u32 = 500_000;
 
 /// Whether the planted bug is one of those that need this leader.
+///
+/// With the first, the tests must still pass. The other two also break the permits, so the tests must fail.
 pub(super) fn is_planted(plants: Plants) -> bool {
     plants.has(Plant::RecklessLeader)
         || plants.has(Plant::RecklessLeaderIsObeyed)
@@ -31,6 +40,7 @@ impl Leader {
         // Phases with short and with long periods alternate. All rounds within a period have the same seed.
         let phase = view.now.0 / LONG_PERIOD.0;
         let period = if phase.is_multiple_of(2) { SHORT_PERIOD } else { LONG_PERIOD };
+        // The leader's incarnation, a number that changes with each of its leases, varies the draws.
         let mut rng = Rng::new(view.now.0 / period.0, self.term.incarnation);
 
         // The goal depends on what is assigned. If the draws depended on the goal alone, the two could alternate without end.

@@ -1,6 +1,16 @@
 //! The leader's part of the [normal form](crate::relative), by which the model checker recognises equivalent states.
 //!
 //! No daemon runs this code. A new time in [`Leader`] belongs in `shift`, and a new counter in `renumber`.
+//!
+//! # Context
+//!
+//! `election.rs` calls both methods for a node that leads, and `leader.rs` describes the fields. Clocks and counters only
+//! increase, so no state would repeat without these tools of `../relative.rs`:
+//!
+//! - `Shift::moment` moves a time to a fixed present. It keeps its distance from now, up to a limit in the past.
+//! - `Shift::deadline` does the same, but makes all deadlines that have passed equal.
+//! - `Shift::is_within` says whether a time is less than a span ago. It needs a time that has not been shifted yet.
+//! - `Renumber` maps a counter to a small one. It preserves zero, and the order within each kind of counter (`Count`).
 
 use super::{ASSIGNMENT_RESEND, Leader};
 use crate::Member;
@@ -25,6 +35,7 @@ impl Leader {
                 shift.moment(since);
             }
             if let Some(until) = &mut blocked.excluded_until {
+                // A time that has passed stays `Some`, because the node is excluded for as long as this is set.
                 shift.deadline(until);
             }
         }
@@ -35,7 +46,7 @@ impl Leader {
             shift.moment(sent_at);
         }
 
-        // The leader no longer repeats older revocations.
+        // The leader no longer repeats revocations that are older than `LONGEST`, the usual limit of a grant.
         self.revoked.retain(|revocation| shift.is_within(LONGEST, revocation.revoked_at));
         for revocation in &mut self.revoked {
             shift.moment(&mut revocation.revoked_at);
@@ -62,6 +73,7 @@ impl Leader {
             self.assignments.insert((member, incarnation), pending);
         }
 
+        // Expiry queries take their numbers from the same sequence as assignments.
         for query in self.queries.values_mut() {
             query.number = map(Count::Assignment(me), query.number);
         }

@@ -1,4 +1,10 @@
 //! Tests of the leader's assignments, expiry queries and exclusions. They run its rounds without the rest of a node.
+//!
+//! # Context
+//!
+//! The tests play the part of `leading.rs`: they set a *goal* (a node for each address), record the nodes' *reports*, and
+//! call `Leader::poll`. The leader *reaches* a node while it has given it an unexpired grant. It sends *expiry queries*
+//! about nodes that it does not reach, and *excludes* a node that keeps it waiting for a second (`blocking.rs`).
 
 use alloc::sync::Arc;
 
@@ -12,7 +18,9 @@ const ME: Member = Member(0);
 struct Fixture {
     leader: Leader,
     voters: Vec<Member>,
+    /// The grants that the leader has given.
     grants: Grants,
+    /// The grants that the leader has received.
     lease: OwnLease,
     /// The number of the last assignment or expiry query.
     sequence: u64,
@@ -33,6 +41,7 @@ impl Fixture {
 
     /// The leader grants the heartbeat with this number of a node's first incarnation, and so reaches it for a second.
     fn grant(&mut self, now: Instant, member: Member, heartbeat: u64) {
+        // `true` makes the node eligible for the grant.
         self.grants.request(now, member, (1, heartbeat), Duration::from_secs(1), true);
     }
 
@@ -43,6 +52,7 @@ impl Fixture {
             me: ME,
             voters: &self.voters,
             timing: Timing::NORMAL,
+            // These two are set only where one node is a quorum.
             apart_at: None,
             peer_timeout: None,
             reached: Members::default(),
@@ -97,6 +107,7 @@ fn a_node_that_lost_assigned_addresses_is_assigned_them_again() {
     let address = IpAddr::from([10, 0, 0, 1]);
     let mut fixture = Fixture::new(2);
     fixture.grant(Instant::START, other, 1);
+    // Any number but 0 keeps the leader from sending itself a first assignment, which would take a number.
     fixture.leader.record_report(ME, &report(9, &[]));
     fixture.leader.set_goal(BTreeMap::from([(address, other)]));
 
@@ -121,6 +132,7 @@ fn no_confirmation_is_valid_beyond_the_silence_of_a_restarted_voter() {
         }
     }
 
+    // This is the longest grant, which a restarted voter waits out before it grants again.
     assert_eq!(longest, Timing::NORMAL.longest());
 }
 
@@ -133,6 +145,7 @@ fn excluded_while_the_goal_changes(acknowledges: impl Fn(u64) -> u64) -> Members
 
     for step in 1..=100 {
         let now = Instant::START + Duration::from_millis(30 * u64::from(step));
+        // Grants pass in both directions, so only a missing acknowledgement can cause an exclusion.
         for member in [busy, idle] {
             fixture.grant(now, member, step.into());
             fixture.lease.count_grant(member, now);
