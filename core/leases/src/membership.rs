@@ -10,8 +10,11 @@
 //! - A node's *promise* is the version of the latest proposal that it has accepted.
 //! - The *name* of a list is its digest. Every message carries the name of the list that its sender uses.
 //! - A node is *blank* while it has no committed list, and uses the nodes of its configuration instead.
-//! - A node is *active* while it has a lease and its start-up silence is over.
+//! - A node is *active* while it has a lease and its *start-up silence* is over: the time after a start in which it grants
+//!   nothing, because it has forgotten its earlier grants. The code calls that its quarantine.
+//! - A node *abstains* while it neither gives nor counts grants, because its list may not have the real voters.
 //! - A *pair* is two voters under the two-node rule: either of them is a quorum.
+//! - A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 //!
 //! # Why a change cannot cause split brain
 //!
@@ -27,8 +30,25 @@
 //!
 //! A proposal itself is never stored, so a restart cannot activate it. Only an operator can override all this (`force`).
 //!
-//! This file has the state, the two entry points [`Membership::receive`] and [`Membership::poll`], and a follower's
-//! part in a change. The leader's part is in `changes`, and the rules for pairs are in `two_nodes`.
+//! # Where things are
+//!
+//! The caller is `core/cluster/src/quorum/mod.rs`. It owns a `Membership` beside the node's `Leases`, the state machine for
+//! grants and elections, and lends that to most calls. This file has the state, the two entry points
+//! [`Membership::receive`] and [`Membership::poll`], and a follower's part in a change. The submodules add these methods:
+//!
+//! | module | methods that this file calls | subject |
+//! |---|---|---|
+//! | `changes` | `lead`, `majority_agrees` | the leader proposes and commits the next list |
+//! | `adoption` | `adoption`, `list_of_changed_file` | whether another list replaces this node's |
+//! | `activation` | `activate` | the switch to that list |
+//! | `storage` | `store` | writing the list and the promise to disk |
+//! | `heartbeats` | `record_heartbeat`, `forget_old_heartbeats`, `disagrees` | who runs, and with which configuration |
+//! | `founding` | `poll_founding`, `may_found`, `votes_while_blank` | whether a blank node votes |
+//! | `two_nodes` | `is_in_pair`, `poll_contact`, `awaits_contact`, `hasten_pair` | how a pair begins and ends |
+//! | `older_lists` | `resume_older_list`, `poll_doubt` | a stored list that may have been truncated |
+//! | `other_lists` | `ask_for_lists`, `handle_refused_list` | the lists of nodes that get no heartbeats from this one |
+//! | `rivals` | `answer_rival` | a second cluster for the same addresses |
+//! | `force` | `planted_bug_ignores` | an operator's forced quorum |
 
 mod activation;
 mod adoption;
@@ -92,7 +112,8 @@ pub struct Membership {
     storage: Storage,
     /// Whether the two-node rule applies.
     is_pair: bool,
-    /// Whether this node takes no lease until it hears another: see [`Membership::require_contact`].
+    /// Whether this node takes no lease until it hears another: see [`Membership::require_contact`]. The method of the same
+    /// name also covers a list that is in doubt.
     #[cfg_attr(feature = "serde", serde(default))]
     awaits_contact: bool,
     /// Whether the stored list may have lost its last lines: see [`older_lists`].
@@ -106,9 +127,10 @@ pub struct Membership {
     peers: SortedMap<IpAddr, Peer>,
     /// The last heartbeat of each host that is neither listed nor configured.
     strangers: BTreeMap<IpAddr, Peer>,
-    /// The list that each configured node has sent lately, if this node has not adopted it.
+    /// The list that each configured node has sent lately, if this node has not adopted it. `other_lists` maintains it.
     received: BTreeMap<IpAddr, ReceivedList>,
-    /// When each known node last answered that it is active under another list.
+    /// When each known node last answered that it is active under another list. `receive` fills it, and `ask_for_lists`
+    /// drops old entries.
     active_elsewhere: BTreeMap<IpAddr, Instant>,
     /// The nodes that have been sent the committed list since the last poll.
     informed: BTreeSet<IpAddr>,
@@ -117,7 +139,7 @@ pub struct Membership {
     /// Leaving nodes that the caller does not want removed yet: see [`Membership::set_retained`].
     #[cfg_attr(feature = "serde", serde(default))]
     retained: Vec<IpAddr>,
-    /// A later committed list that omits this node.
+    /// A later committed list that omits this node. `list` then stays the last one that named it, and `latest` returns this.
     removed_by: Option<NodeList>,
     /// When this node last considered asking for the others' lists.
     asked_at: Instant,
@@ -132,7 +154,7 @@ pub struct Membership {
     mismatch_reported: bool,
     /// Since when the other nodes have agreed on a different configuration.
     outvoted_since: Option<Instant>,
-    /// When [`Membership::poll`] last ran.
+    /// When [`Membership::poll`] last ran. `hasten_pair` resets it, to make the next poll due at once.
     polled_at: Instant,
     /// Whether the list has changed since the caller last asked.
     changed: bool,
@@ -214,7 +236,7 @@ impl Membership {
         membership
     }
 
-    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` becomes [`Config::life`].
+    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` becomes `Config::incarnation`.
     #[must_use]
     pub fn start_leases(
         &self,
@@ -225,6 +247,7 @@ impl Membership {
     ) -> Option<Leases> {
         let me = self.list.find(self.me)?;
         let voters = self.list.voters().collect();
+        // This only enables the two-node rule. `constrain` suspends it unless this node is in a pair.
         let config = Config { me, voters, timing, incarnation, two_node_rule: true, plants };
 
         let mut leases = Leases::new(config, now);
@@ -378,6 +401,7 @@ impl Membership {
         self.store(now, leases, out);
         self.ask_for_lists(now, leases, out);
 
+        // Only a leader with a lease changes the list. Any other node drops the state that it had as the leader.
         if leases.leads() && leases.lease_end().is_some() {
             self.lead(now, leases, out);
             return;
@@ -385,6 +409,7 @@ impl Membership {
 
         self.proposal = None;
         self.outvoted_since = None;
+        // A blank node follows edits of its configuration. Its lease was from other voters, so it starts over.
         if let Some(list) = self.list_of_changed_file(now, leases) {
             self.activate(now, list, Adoption::Foreign, leases, out);
         }
@@ -407,6 +432,7 @@ impl Membership {
             return true;
         }
 
+        // A removed node only notes the answer, for `force_refusal`. On other nodes the leases defer to the sender.
         if matches!(message, Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
             self.active_elsewhere.insert(from, now);
             if self.is_removed() {
@@ -414,7 +440,8 @@ impl Membership {
             }
         }
 
-        // This step can switch to the sender's list, so it comes before the message itself is handled.
+        // `envelope.voters` is the name of the sender's list. This step can switch to that list, so it comes before the
+        // message itself is handled.
         if envelope.voters != self.name || self.is_removed() {
             self.handle_other_name(now, from, envelope, leases, out);
         }
@@ -443,6 +470,7 @@ impl Membership {
         };
         self.record_heartbeat(from, sender);
 
+        // `founded` stands for the cluster's identity in a heartbeat, and 0 means that the sender has none.
         let is_same_cluster = advertisement.founded != 0 && advertisement.founded == self.founded();
         if sender.list_name == self.name {
             // The leases ignore a non-voter. But it accepts no proposal of an earlier term than it has stored, so the
@@ -540,6 +568,7 @@ impl Membership {
         }
         self.accepted = Some(AcceptedProposal { list: proposed.clone(), proposer });
 
+        // If this starts a write, `acknowledge` does nothing yet, and `stored` calls it again when the write is done.
         self.store(now, leases, out);
         self.acknowledge(now, leases, out);
     }
@@ -552,7 +581,7 @@ impl Membership {
         if !self.storage.is_current() {
             return;
         }
-        // During its start-up silence, this node would become a voter that grants nothing.
+        // During its start-up silence, this node would become a voter that grants nothing. The planted bug skips the wait.
         if leases.is_quarantined(now) && !leases.plants.has(Plant::SilentNodeGetsAVote) {
             return;
         }
@@ -574,7 +603,7 @@ impl Membership {
 
     /// Sends the latest committed list to a host, at most once per poll.
     fn send_list(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
-        // Unknown hosts get answers too, so the set needs a limit.
+        // Unknown hosts get answers too, so the set needs a limit. It has room for a full list and as many other hosts.
         if self.informed.len() >= 2 * NODES_MAX {
             return;
         }

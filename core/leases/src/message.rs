@@ -12,7 +12,12 @@
 //! A delayed message must not be mistaken for a current one. So messages name the [`Term`] of their leader, the number of the
 //! request that they answer, and the *incarnation* of their node, a number that increases with each start and each lost lease.
 //!
-//! A decoder ignores trailing bytes, so that later releases can append fields. `docs/development/lease-protocol.md` lists the bytes.
+//! A decoder ignores trailing bytes, so that later releases can append fields. But `core/cluster` already appends its own
+//! (`transport/datagram.rs`): a trailer to every datagram, and address lists to grants. It finds those lists at a fixed offset,
+//! `GRANT_BYTES`, so a new field in `Grant` would break it. `docs/development/lease-protocol.md` lists the bytes.
+//!
+//! The cluster machine and the CTDB machine encode and decode the datagrams. `dispatch.rs` routes each message to its handler,
+//! except the two about node lists, which `membership.rs` handles. A report's address lists are in `lists.rs`.
 
 mod obsolete;
 pub mod text;
@@ -76,6 +81,7 @@ pub struct Report {
 impl Report {
     /// Lowers the selected addresses from the full rank to impaired, so that the node gets them only if no other can serve them.
     pub fn impair_offers(&mut self, is_selected: impl Fn(&Lists, IpAddr) -> bool) {
+        // Each list holds the addresses of one rank (`ranks.rs`). Stored reports share the lists, so this may copy them.
         if let Some(lists) = &mut self.lists {
             Arc::make_mut(lists).lower(Rank::Impaired, |lists, address| {
                 lists.rank(address) == Rank::Full && is_selected(lists, address)
@@ -263,7 +269,7 @@ const SERVED_ELSEWHERE: u32 = 11;
 pub struct Envelope {
     /// The sender.
     pub from: Member,
-    /// Identifies the sender's voter list.
+    /// Identifies the sender's voter list. With a `Membership`, this is the list's name (`NodeList::name`).
     pub voters: u64,
     /// The message.
     pub message: Message,
@@ -320,8 +326,10 @@ impl Message {
     }
 }
 
-// This table defines the codec `Version2`. Each row gives the number of a kind of message, and its fields in the order on the
-// wire. A field is encoded by the codec after its colon, or else by the usual codec of its type.
+// This table defines the codec `Version2`, whose `put` and `take` write and read a message without its header. Each row gives
+// the number of a kind of message, and its fields in the order on the wire. A field is encoded by the codec after its colon, or
+// else by the usual codec of its type, which for a number is little endian. "kind" names the field in the error for an unknown
+// number. Both macros and `By` are from `standin_base::bytes::layout`. A row that omits a field does not compile.
 variants! {
     struct Version2 for Message by "kind";
     1 => Heartbeat { number, requested: MICROS, term, excluded: MEMBERS, report: REPORT };
@@ -339,7 +347,7 @@ variants! {
     13 => ListStored { version };
 }
 
-// The usual codecs node these types write the listed fields in this order.
+// The usual codecs of these types write the listed fields in this order. The macro also gives them `encode` and `decode`.
 layouts! {
     Member { 0 }
     Term { number, leader, incarnation }

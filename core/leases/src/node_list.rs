@@ -8,6 +8,10 @@
 //! - A *joining* node is listed, but has no vote yet. A *leaving* node is listed, but no longer configured.
 //! - An *initial* list is taken from a configuration. A *committed* one has a version, from a leader or from a force.
 //! - A *forced quorum* is an operator's override that makes the surviving nodes the only voters. The others are *lost*.
+//! - A *pair* is two voters under the *two-node rule*: either of them is a quorum.
+//!
+//! `node_list_file.rs` has the text on disk, whose *formats* 1 to 4 have added the optional fields one by one. A `Term`
+//! (`message.rs`) is one leader's period in office. Its `incarnation` identifies the leader's run, and begins at the time of day.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -77,12 +81,14 @@ pub struct NodeList {
     #[cfg_attr(feature = "serde", serde(alias = "made"))]
     pub version: ListVersion,
     nodes: SortedMap<Member, Entry>,
-    /// The cluster's identity; none in an initial list, and in one that was stored in [format 1](crate::node_list_file).
+    /// The cluster's identity; none in a list that was stored in [format 1](crate::node_list_file). An initial list has none
+    /// until its node accepts a proposal: then `Membership::accept` copies the proposal's.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) identity: Option<Identity>,
-    /// Only in a stored list: the later version that its node has accepted, if any.
+    /// Only in a stored list: the later version that its node has accepted, or else the default. It is not sent to other nodes.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) promised: ListVersion,
+    /// Set while a node that has lost its vote in a forced quorum is still listed without one.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) forced: Option<Forced>,
     /// Whether either of the list's two voters is a quorum. None with any other number of voters, in an initial list, and
@@ -244,6 +250,7 @@ impl NodeList {
         let address = entry.address;
         let is_host =
             !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
+        // This bound only rejects damaged input. It is generous: `admit` takes the lowest free number.
         let is_valid_number = (member.0 as usize) < NODES_MAX * 2;
         if !is_host || !is_valid_number || self.find(address).is_some() {
             return None;
@@ -375,6 +382,7 @@ impl Wire for NodeList {
             forced.encode(out);
         }
         if let Some(applies) = self.two_node_rule {
+            // The byte is the size of the quorum of the two voters.
             let quorum = if applies { 1 } else { 2 };
             out.bytes(&QUORUM_TAG);
             out.u8(quorum);

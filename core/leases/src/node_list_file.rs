@@ -18,6 +18,13 @@
 //!
 //! A file that has lost rows has fewer voters, and its node could take itself for a quorum. So a damaged file is refused.
 //! Without a checksum only some such cuts show here, and the [membership](crate::membership) deals with the others.
+//!
+//! A row has a node's number and address, `votes` if it is a voter, and `stays` unless it is leaving. `node_list.rs` explains
+//! the fields. A *pair* is two voters of which either is a quorum, and a list's *name* is the digest of its version and nodes.
+//!
+//! This file does no I/O. The cluster machine calls `open` when it starts (`boot.rs`), and `write` for each
+//! `Effect::StoreList`. `open` sets `NodeList::lacks_checksum` for formats 1 to 3, which `membership/older_lists.rs` acts on.
+//! A `Piece` is a line with its position, and a `Problem` is an error at such a position.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -90,6 +97,8 @@ fn checksum(fields: &str, rows: &str) -> String {
 }
 
 /// The text of a file without its checksum, as a release with format 3 would have written it.
+///
+/// `core/recording` uses it for the recordings of such releases.
 #[must_use]
 pub fn without_checksum(text: &str) -> String {
     let Some((fields, from_sum)) = text.split_once(SUM) else { return text.into() };
@@ -124,6 +133,7 @@ pub fn parse(text: &str) -> Result<NodeList, Problem> {
     Ok(list)
 }
 
+/// Reads a file of any format, and sets `lacks_checksum` if it has none.
 fn read(text: &str, configured: &[IpAddr]) -> Result<NodeList, Problem> {
     // Every format ends each line with a newline.
     if !text.ends_with('\n') {
@@ -204,6 +214,7 @@ fn is_part_of_first_list(list: &NodeList, configured: &[IpAddr]) -> bool {
 
     let mut longer = list.clone();
     for &address in configured.iter().filter(|address| list.find(**address).is_none()) {
+        // A first list is made from the configuration: all nodes vote, and are numbered in that order.
         let member = longer.admit(address);
         longer.promote(member);
         if longer.name() == identity.first_list {

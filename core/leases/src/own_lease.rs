@@ -6,6 +6,10 @@
 //! This file's part of the guarantee: a grant counts from when its heartbeat was *sent*, while the voter counts from
 //! when it *received* the heartbeat. However long messages take, the lease therefore ends before the grants that it
 //! rests on.
+//!
+//! `Leases` owns this as its field `lease`, and supplies the lease's length and `grants_needed`, the quorum without this node.
+//! `heartbeat.rs` records the heartbeats and begins the lease, `dispatch.rs` records the grants, and `lapse.rs` ends the lease.
+//! A change of the voters, of the timing or of the incarnation discards the grants, by `carry_over`.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -39,7 +43,8 @@ pub(super) struct OwnLease {
     sorted: Vec<Instant>,
     /// The end of a lease that was granted under other voters or another timing.
     carried_over: Option<Instant>,
-    /// Whether a lease has begun in this incarnation and its expiry has not been handled yet.
+    /// Whether a lease has begun in this incarnation and its expiry has not been handled yet. It lags behind `end`: the first
+    /// input after that time clears it.
     held: bool,
     /// The number of the last heartbeat that was sent before the lease began.
     began_at_heartbeat: u64,
@@ -62,7 +67,8 @@ impl OwnLease {
         self.held = false;
     }
 
-    /// Whether the lease began after the heartbeat with this number was sent.
+    /// Whether the lease began after the heartbeat with this number was sent. `holdings.rs` ignores an assignment that
+    /// refers to such a heartbeat, because the leader made it before this lease.
     pub(super) const fn began_after(&self, heartbeat: u64) -> bool {
         heartbeat <= self.began_at_heartbeat
     }
@@ -88,7 +94,7 @@ impl OwnLease {
         Some(heartbeat.sent_at)
     }
 
-    /// When the first heartbeat within the last `window` was sent.
+    /// When the first heartbeat within the last `window` was sent. `backoff.rs` uses it as the time of the first attempt.
     pub(super) fn first_sent_within(&self, now: Instant, window: Duration) -> Option<Instant> {
         self.sent.iter().map(|heartbeat| heartbeat.sent_at).find(|sent_at| now.since(*sent_at) < window)
     }
@@ -166,6 +172,7 @@ impl OwnLease {
 
 /// For the model checker: see [`relative`](super::relative).
 impl OwnLease {
+    /// Moves all times to the checker's fixed present. `moment_within` also makes all times equal that are older than a lease.
     pub(super) fn shift(&mut self, shift: &Shift) {
         // A grant for a heartbeat that is older than a lease would renew nothing.
         self.sent.retain(|heartbeat| shift.is_within(shift.lease, heartbeat.sent_at));
@@ -186,6 +193,7 @@ impl OwnLease {
         }
     }
 
+    /// Replaces the heartbeats' numbers by small ones in the same order. `heartbeats` names their kind for `renumber`.
     pub(super) fn renumber(&mut self, heartbeats: Count, renumber: &mut Renumber<'_>) {
         self.began_at_heartbeat = renumber(heartbeats, self.began_at_heartbeat);
         for heartbeat in &mut self.sent {

@@ -12,6 +12,14 @@
 //! 4. Without admission, a node also releases its addresses to a leader that does not hear it.
 //!
 //! A heartbeat that a granted one has overtaken makes no node release anything.
+//!
+//! `heartbeat.rs` calls the rules for each heartbeat of the partner, and carries out rule 2. The leader's placement in
+//! `core/cluster` applies rule 3, by `partner_keeps`. The rules use these parts of `Leases`:
+//!
+//! - `holdings`: this node's addresses. One `is_admitted` once the caller has allowed this node to acquire it.
+//! - `grants` and `report_of`: the partner's latest heartbeat that this node has granted, and the report in it.
+//! - `start_incarnation`: gives up the lease and releases the addresses. An *incarnation* ends with its lease.
+//! - `plants`: deliberate bugs that the tests must find. In production `plants.has(..)` is always false.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -26,7 +34,7 @@ use super::{Effect, Leases, Member, Mode, Plant};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
 pub(super) struct Pair {
-    /// Whether a report of the partner has arrived since this node started.
+    /// Whether a report of the partner has arrived since this node started. `ignore_start_order` sets it too, to skip rule 1.
     has_met: bool,
     /// When the partner's messages last began to arrive after a silence.
     resumed_at: Option<Instant>,
@@ -34,13 +42,15 @@ pub(super) struct Pair {
     senior: Addresses,
     /// What the partner has reported while this node had not granted any of its heartbeats.
     early_claims: EarlyClaims,
-    /// The grant length that the partner's last heartbeat requested.
+    /// The grant length that the partner's last heartbeat requested. `heartbeat.rs` sets it, and `peer_timeout` allows for it.
     pub(super) partner_requests: Duration,
     /// Whether assigned addresses wait for the caller's [admission](super::admission). The next two fields stay unset without it.
     pub(super) requires_admission: bool,
-    /// When the last heartbeat arrived that showed that the partner hears this node.
+    /// When the last heartbeat arrived that showed that the partner hears this node. `heartbeat.rs` sets it, a death notice
+    /// clears it, and `Leases::apart_at` counts the partner's timeout from it.
     pub(super) mutual_at: Option<Instant>,
-    /// The number of this node's last heartbeat before an assignment added an address.
+    /// The number of this node's last heartbeat before an assignment added an address. `holdings.rs` sets it. The partner's
+    /// consent counts only for a later heartbeat.
     pub(super) assigned_after: u64,
 }
 
@@ -72,6 +82,8 @@ impl Leases {
 
     /// Whether a partner whose incarnation was revoked may go on with that incarnation (rule 2). It has held its lease
     /// throughout, since in a pair it needs no grant, and a new incarnation would end its clients' connections.
+    ///
+    /// `is_excluded` says that the leader has forbidden grants to the partner, for blocking it.
     pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
         self.mode() == Mode::Pair && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
     }
@@ -99,6 +111,7 @@ impl Leases {
                 self.pair.senior = previous.lists().holds.clone();
             }
         } else if early_claims.incarnation == incarnation {
+            // No report of this incarnation has been granted, but `note_early_claims` has seen one.
             self.pair.senior = early_claims.addresses;
         } else {
             // The partner has started a new incarnation, so its earlier claims no longer count.
@@ -159,6 +172,7 @@ impl Leases {
 
         if must_yield && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds) {
             self.start_incarnation(out);
+            // The partner should learn of the release at once.
             self.heartbeats.send_at(now);
         }
     }
@@ -184,6 +198,7 @@ impl Leases {
 
         // A report from before this term does not count, because it may have waited in a queue during a stall.
         if is_first || leader.unreachable().contains(&partner) {
+            // The goal is the placement that the leader works towards. The counter makes the caller compute a new one.
             leader.clear_goal();
             self.offers_changed += 1;
         }
@@ -201,6 +216,7 @@ impl Pair {
         let Some(resumed_at) = &mut self.resumed_at else { return };
 
         if shift.is_within(shift.lease, *resumed_at) {
+            // This keeps its age, and counts it from the checker's fixed present.
             shift.moment(resumed_at);
         } else {
             // After the length of a lease, the resumption has no effect any more.

@@ -6,6 +6,10 @@
 //! never stored, because it would look as if its sender had no address.
 //!
 //! An *exclusion* is the leader's instruction to give no grants to a node that blocks it.
+//!
+//! `Leases` owns this as its field `peers`. `dispatch.rs` records each contact and acknowledged digest. `heartbeat.rs` resolves
+//! and stores the reports, and applies the exclusions. `election.rs` stores the reports in votes, and clears the exclusions in a
+//! new term. Peers are identified by `Member`, their number in the node list.
 
 use alloc::sync::Arc;
 
@@ -95,7 +99,7 @@ impl Peers {
         Some(now.since(heard_at))
     }
 
-    /// Treats a node as never heard, so that no timeout waits for it.
+    /// Treats a node as never heard, so that no timeout waits for it. `death.rs` calls this when the node's daemon has died.
     pub(super) fn forget_contact(&mut self, member: Member) {
         self.contacts.entry(member).or_default().heard_at = None;
     }
@@ -181,6 +185,7 @@ impl Peers {
 
 /// The normal form for the model checker: see [`relative`](super::relative).
 impl Peers {
+    /// Moves all times to the checker's fixed present, keeping their age (`Shift::moment`), and drops what has no effect.
     pub(super) fn shift(&mut self, shift: &Shift) {
         for contact in self.contacts.values_mut() {
             if let Some(heard_at) = &mut contact.heard_at {
@@ -200,6 +205,7 @@ impl Peers {
         }
     }
 
+    /// Replaces the peers' incarnations by small numbers in the same order.
     pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
         for (member, report) in &mut self.reports {
             report.incarnation = map(Count::Incarnation(*member), report.incarnation);

@@ -8,6 +8,15 @@
 //! A node also *defers* to nodes that serve under a *foreign list*, which is another list of voters than its own. Their
 //! majority need not overlap with this node's, so it stays silent for as long as it keeps hearing of them. See
 //! [`foreign_lists`](super::foreign_lists).
+//!
+//! *Quarantine* covers both reasons to be silent: the start-up silence (`is_starting`), and deferring. `Leases::is_quarantined`
+//! asks `applies`, and adds a third reason, that the node abstains (`voters.rs`). The state is changed from these files:
+//!
+//! - `voters.rs` and `admission.rs` restart the silence, and `long_grants.rs` extends it.
+//! - `foreign_lists.rs` defers, and `heartbeat.rs` stops that when a node with the same list holds addresses.
+//! - `membership.rs` sets `is_blank`, and `lapse.rs` records stalls.
+//!
+//! `Timing::longest` is the usual limit of a grant, and `with_drift` adds the margin for clock drift.
 
 use standin_base::time::{Duration, Instant};
 
@@ -29,7 +38,8 @@ pub(super) struct Quarantine {
     foreign_seen_at: Option<Instant>,
     /// How much longer than usual the current silence lasts, because of [long grants](super::long_grants).
     extension: Duration,
-    /// The extension that the next silence needs at least.
+    /// The extension that the next silence needs at least. `restart` applies it, because raising `extension` after a silence
+    /// has ended could make that silence begin again.
     next_extension: Duration,
     /// Whether this node has no committed voter list. Its silence is then also its time to hear of an existing cluster.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -52,6 +62,7 @@ impl Quarantine {
 
     /// Whether this node has to be silent, for either reason.
     pub(super) fn applies(&self, now: Instant, timing: &Timing, has_majority_lease: bool) -> bool {
+        // A lease from a majority shows that this node's list is in use. A lease that a node has granted itself does not.
         let is_deferring = !has_majority_lease && now < self.defer_until;
         self.is_starting(now, timing) || is_deferring
     }
@@ -139,6 +150,7 @@ impl Quarantine {
 
 /// For the model checker: see [`relative`](super::relative).
 impl Quarantine {
+    /// Moves the times to the checker's fixed present. A `moment` keeps its age, while all past `deadline`s become equal.
     pub(super) fn shift(&mut self, shift: &Shift) {
         shift.moment(&mut self.started_at);
         shift.moment(&mut self.counts_from);

@@ -4,7 +4,11 @@
 //! choose the holder. A wrong rank can cost availability, but cannot put an address on two hosts.
 //!
 //! Heartbeats carry the ranks as five disjoint [`Lists`], which [`Lists::with_rank`] names. Apart from the codecs, only this file
-//! writes those lists.
+//! writes those lists. Three of the fields are not named after their rank: `offers` is `Full`, `failed` is `LastResort`, and
+//! `refused` is `Impaired`.
+//!
+//! The caller determines this host's ranks, and passes them to `Leases::offer`. The leader's placement reads and lowers the ranks
+//! in the nodes' reports.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -49,6 +53,7 @@ impl Rank {
 impl Lists {
     /// Lists with these ranks, and nothing else.
     pub fn from_ranks(ranks: impl Iterator<Item = (IpAddr, Rank)>) -> Self {
+        // There is one list for each rank, and `Full` is the last.
         let mut by_rank = [const { Vec::new() }; Rank::Full as usize + 1];
         for (address, rank) in ranks {
             by_rank[rank as usize].push(address);

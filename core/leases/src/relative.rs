@@ -7,6 +7,9 @@
 //!
 //! No daemon runs this code. Each part of the state has its `shift` and `renumber` at the end of its own file, where a new
 //! time or counter has to be added too.
+//!
+//! The checker is in `tests/simulation/leases/states`. A `shift` passes each time to a method of `Shift`: `moment` if its age
+//! matters, and `deadline` if it only matters whether it has passed. A `renumber` passes each counter to `map`, with its `Count`.
 
 use standin_base::time::{Duration, Instant};
 
@@ -32,7 +35,7 @@ pub enum Count {
 /// Returns the new value of a counter, given its kind and its old value.
 pub(super) type Renumber<'a> = dyn FnMut(Count, u64) -> u64 + 'a;
 
-/// The longest timeout of the leader's rounds and of elections.
+/// The longest timeout of the leader's rounds and of elections, and so the least time for which the age of an event matters.
 const MEMORY: Duration = Duration::from_secs(1);
 
 /// Shifts times from `now` to [`Leases::PRESENT`].
@@ -80,7 +83,7 @@ impl Shift {
 }
 
 impl Leases {
-    /// The current time of a [normalized](Leases::normalized) state.
+    /// The current time of a [normalized](Leases::normalized) state. At 60 s, it leaves room for all past times that matter.
     pub const PRESENT: Instant = Instant(60_000_000);
 
     /// This state shifted so that `now` becomes [`Leases::PRESENT`]. It behaves like the original, except that
@@ -94,6 +97,7 @@ impl Leases {
         let shift = Shift { now, memory, lease: self.timing.lease };
 
         let mut node = self.clone();
+        // The election compares its times with that of the last heartbeat, so it gets the unshifted one from `self`.
         node.election.shift(&shift, self.heartbeats.sent_at());
         node.heartbeats.shift(&shift);
         node.backoff.shift(&shift);
@@ -105,6 +109,7 @@ impl Leases {
         node.pair.shift(&shift);
         node.holdings.shift(&shift);
 
+        // The state of external placement has no times to shift. `offers_changed` only signals changes to the caller.
         node.external.normalize();
         node.offers_changed = 0;
         node
@@ -119,9 +124,11 @@ impl Leases {
         let own_heartbeats = Count::Heartbeat(me, self.incarnation);
         self.heartbeats.renumber(own_heartbeats, map);
         self.lease.renumber(own_heartbeats, map);
+        // `sequence` is the last number that this node has given to an assignment or an expiry query.
         self.sequence = map(Count::Assignment(me), self.sequence);
         self.incarnation = map(Count::Incarnation(me), self.incarnation);
 
+        // The number of the accepted assignment is one of the leader's.
         self.holdings.renumber(self.term().leader, map);
         self.election.renumber(me, map);
         self.external.renumber(map);

@@ -1,6 +1,8 @@
 //! Serde adapters for the few fields whose types have no usable representation of their own.
 //!
 //! The flight recorder stores a machine's state as JSON. A field selects one of these modules with `#[serde(with = "…")]`.
+//!
+//! `Lists` are a node's address lists, which reports share by `Arc`. `core/cluster` and `core/ctdb` use these adapters too.
 
 /// Stores an `Arc<Lists>` as the lists themselves. Fields that shared them get separate copies when they are read.
 pub mod lists {

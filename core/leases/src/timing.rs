@@ -14,6 +14,11 @@
 //! *guard* is a process that removes the addresses. The *kernel fence* gives each address a lifetime that has to be
 //! renewed.
 //!
+//! `Timing` has the intervals that one node uses now. In `core/cluster`, `TimingProfile` is the option from which it is made,
+//! and `Pace` (`quorum/timing.rs`) is the state that decides when to use which. The *limit* is the longest grant that a
+//! node gives: `LONGEST`, plus an *allowance* for many addresses and the kernel fence (`Timing::longest`), plus an *extension*
+//! for long timings (`long_grants.rs`). The *start-up silence* (`quarantine.rs`) waits out that limit.
+//!
 //! # Derived times
 //!
 //! If the option `timing` is a duration, that is the length of the grant with the packet fence. The lease follows from
@@ -48,8 +53,8 @@
 
 use standin_base::time::Duration;
 
-/// The longest grant that a node without the kernel fence may request. It is also the length of the start-up silence,
-/// because a node that starts has forgotten its grants.
+/// The usual limit of the grant that a node may request. A node that starts has forgotten its grants, so its start-up silence
+/// is this plus the margin for drift: 722 ms.
 pub const LONGEST: Duration = Duration::from_millis(700);
 
 /// The time to release one address when thousands are released at once.
@@ -62,7 +67,7 @@ pub const EXTERNAL_GRANT: Duration = Duration::from_secs(30);
 /// How long the kernel may keep an address whose one-second lifetime is not renewed.
 pub const KERNEL_FENCE: Duration = Duration::from_millis(2_500);
 
-/// How long a vote is valid.
+/// How long a vote is valid, before `Timing::lengthened` adapts it to a long lease.
 pub(super) const VOTE_VALIDITY: Duration = Duration::from_millis(100);
 
 /// How long a voter's confirmation that its grant has expired is valid, in the leader's first query.
@@ -72,7 +77,8 @@ pub(super) const CONFIRMATION_VALIDITY: Duration = Duration::from_millis(100);
 /// restarts forgets its confirmations, so the shortest start-up silence must cover them.
 pub(super) const CONFIRMATION_VALIDITY_MAX: Duration = LONGEST;
 
-/// The longest time for which a voter denies grants after a confirmation, whatever validity the query names.
+/// The longest time for which a voter denies grants after a confirmation, whatever validity the query names. It is above
+/// `CONFIRMATION_VALIDITY_MAX`, so it cuts no leader's query short.
 pub(super) const SUSPENSION_MAX: Duration = Duration::from_millis(800);
 
 /// How long a node delays its heartbeat in order to send it right after a peer's.
@@ -141,10 +147,10 @@ impl Timing {
         let requested = (grant - DRIFT_MICROS) * 100 / (100 + DRIFT_PERCENT);
         let lease = (requested - PACKET_FENCE_MICROS) * 100 / (100 + PACKET_FENCE_PERCENT);
 
-        // Peers with any timing rely on ten heartbeats a second.
+        // Four heartbeats fit into a lease. But peers with any timing rely on ten heartbeats a second.
         let heartbeat = clamp(lease / 4, 0, Self::NORMAL.heartbeat.0);
 
-        // A long lease leaves time for enough retries even if they are further apart.
+        // A long lease leaves time for enough retries even if they are further apart: 25 of them, at 4 % each.
         let shortest_retry = clamp(heartbeat / 3, RETRY_MIN.0, Self::NORMAL.retry.0);
         let retry = clamp(lease / 25, shortest_retry, heartbeat);
 
@@ -183,7 +189,8 @@ impl Timing {
         timing.waiting_for(count)
     }
 
-    /// This timing for a node whose peers may hold `count` addresses, and request longer grants for them.
+    /// This timing for a node whose peers may hold `count` addresses, and request longer grants for them. Unlike
+    /// `with_addresses`, it leaves this node's own fence time as it is.
     #[must_use]
     pub fn waiting_for(self, count: usize) -> Self {
         // The usual limit covers the normal fence time already.
@@ -195,6 +202,7 @@ impl Timing {
     /// Whether the kernel removes addresses if no process does.
     #[must_use]
     pub fn has_kernel_fence(&self) -> bool {
+        // No flag records the fence, so this infers it from the fence time that `with_kernel_fence` has added.
         self.fence >= KERNEL_FENCE
     }
 
@@ -244,6 +252,7 @@ impl Timing {
     /// How many leases a node can expect to lose in a day, if it depends on one peer and packets are lost at random.
     fn lapses_per_day(&self, loss_percent: u32) -> f64 {
         let renewals_per_day = Duration::from_secs(86_400).0 as f64 / self.heartbeat.0.max(1) as f64;
+        // The cap only bounds the loop below.
         let attempts_per_renewal = (self.tolerated_stall().0 / self.retry.0.max(1) + 1).min(1_000);
 
         // An attempt succeeds only if both the heartbeat and the grant arrive.

@@ -8,7 +8,15 @@
 //! 3. Until then a removed voter may still have a lease. The voters are *changing*: no address moves, and no leader is elected.
 //!
 //! With `standin.toml`, [`Membership`](super::membership::Membership) chooses each set, and follows the first two rules.
-//! Without it, [`Leases::step_voters`] does.
+//! Without it, the CTDB machine calls [`Leases::step_voters`], which does.
+//!
+//! A change touches these other parts of `Leases`:
+//!
+//! - `lease` has the grants that this node has received, and `grants` those that it has given.
+//! - `quarantine` is the start-up silence, in which a node that has forgotten its grants gives none.
+//! - `start_incarnation` gives up the lease and releases the addresses.
+//!
+//! `Membership::constrain` calls `set_pair` and `set_abstaining`, and `heartbeat.rs` calls `renewed`.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -47,15 +55,15 @@ impl Mode {
 pub(super) struct Voters {
     /// The voters, in ascending order.
     all: Vec<Member>,
-    /// Whether either of exactly two voters is a quorum.
+    /// Whether either of exactly two voters is a quorum, unless the rule is `suspended`. It is fixed at the start.
     two_node_rule: bool,
     /// Whether that rule is suspended, because two voters are only a stage of a change.
     suspended: bool,
     /// Whether this node neither gives nor counts grants, because these may not be the real voters.
     abstaining: bool,
-    /// Whether the voters count as changing until this set is settled.
+    /// Whether the voters count as changing until this set is settled. It is not cleared then: see `voters_are_changing`.
     changed: bool,
-    /// When a quorum of this set first renewed this node's lease.
+    /// When a quorum of this set first renewed this node's lease. The set is settled one longest grant later.
     active_since: Option<Instant>,
 }
 
@@ -99,6 +107,7 @@ impl Leases {
             return true;
         }
 
+        // A node with a lease never adds or removes itself.
         if !self.voters_are_settled(now) || next == self.me {
             return false;
         }
@@ -110,6 +119,7 @@ impl Leases {
             }
             Err(index) => voters.insert(index, next),
         }
+        // The planted bug, which only tests enable, skips the intermediate sets.
         if self.plants.has(Plant::TwoVotersAtOnce) {
             voters = wanted.iter().copied().collect();
         }
@@ -119,8 +129,8 @@ impl Leases {
         true
     }
 
-    /// Adopts the voters of a committed node list, in ascending order. With `renumbered`, numbers now stand for other nodes,
-    /// so this node starts over with the number `me`.
+    /// Adopts the voters of a committed node list, in ascending order. With `renumbered`, this node starts over with the
+    /// number `me`. `Membership` sets it whenever the new list does not continue the old one, even if no number has changed.
     pub(super) fn adopt_voters(
         &mut self,
         now: Instant,
@@ -144,6 +154,7 @@ impl Leases {
     fn start_over_as(&mut self, now: Instant, me: Member, out: &mut Vec<Effect>) {
         self.resign(out);
         self.start_incarnation(out);
+        // Addresses that have stayed on the host, fenced, after an earlier lease must go too.
         self.holdings.release_kept(out);
 
         self.me = me;
@@ -169,7 +180,8 @@ impl Leases {
 
     /// Replaces the voters. The current lease keeps its end, but only the new voters can renew it.
     fn switch_voters(&mut self, now: Instant, voters: Vec<Member>) {
-        // The end of the lease depends on the size of the quorum, so it is read while the old voters still apply.
+        // The end of the lease depends on the size of the quorum, so it is read while the old voters still apply. It is capped
+        // at one lease from now, because it may have been carried over from a longer timing.
         let lease_end = self.lease_end().map(|end| end.min(now + self.timing.lease));
 
         self.voters.all = voters;

@@ -1,12 +1,18 @@
 //! Switching to a committed list, and leaving a cluster whose list omits this node.
 //!
 //! Whether to switch is decided elsewhere: by the leader's commit, by the rules of [adoption](super::adoption), or by
-//! force. This file decides what survives the switch. If the new list continues the old one, the node's lease keeps its
-//! end, and only the new voters can renew it. Otherwise the node *starts over*: it releases all addresses, forgets its
-//! grants, and keeps a start-up silence that outlasts them. So no lease is carried into a list whose voters would not
-//! respect it.
+//! force. This file decides what survives the switch. If the new list continues the old one, the node keeps its lease, and
+//! only the new voters can renew it. The lease may end earlier than it would have, in particular if another node has ended
+//! this node's pair. Otherwise the node *starts over*: it releases all addresses, forgets its grants, and keeps a start-up
+//! silence that outlasts them. So no lease is carried into a list whose voters would not respect it.
 //!
-//! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has the rules for its end.
+//! The only entry point is `activate`. It relies on:
+//!
+//! - `Adoption`, the caller's verdict: `Later` continues the old list, `Restart` does not, and `Foreign` is another cluster's.
+//! - `Leases::adopt_voters` (`voters.rs`), which replaces the voters, and does the starting over.
+//! - `two_nodes.rs`, for the end of a *pair*, which is two voters of which either is a quorum and can grant itself a lease.
+//! - `membership.rs`, for the fields and for `constrain`, which tells the leases whether this node votes and is in a pair.
+//!   A node is *blank* while it has no committed list, and `promised` is the latest version that it has accepted.
 
 use alloc::vec::Vec;
 
@@ -47,7 +53,9 @@ impl Membership {
         }
 
         // These steps compare the two lists, so `self.list` is still the old one.
+        // If a pair ends, the leader has to wait out the leases that its nodes have granted themselves.
         self.allow_for_leases_of_pair(now, &list, leases);
+        // A list of an older format does not state the two-node rule, so a pair goes on while its voters stay the same.
         let keeps_unstated_rule =
             list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
         self.is_pair = is_in_pair(&list, self.me, &self.configured) || (self.is_pair && keeps_unstated_rule);
@@ -55,7 +63,8 @@ impl Membership {
 
         leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
         if let Some(limit) = lease_limit {
-            // Another node has ended this node's pair.
+            // Another node has ended this node's pair. The lease lasts only as far as the partner has granted it, and this
+            // node's revocation of the partner no longer counts. This must follow `adopt_voters`, which carries the lease over.
             leases.lease.limit_carried_over(limit);
             self.reinstate_partner(leases);
         }
@@ -67,6 +76,7 @@ impl Membership {
     fn forget_proposals_and_waits(&mut self) {
         self.accepted = None;
         self.proposal = None;
+        // These waits guard against an outdated or truncated stored list, and that list is being replaced.
         self.awaits_contact = false;
         self.is_in_doubt = false;
         self.founding.restart();
@@ -82,6 +92,8 @@ impl Membership {
         // Grants are recorded by the nodes' numbers, so they mean nothing once those have changed.
         let is_renumbered = !next.has_same_numbers(&self.list);
 
+        // `was_left_behind`: others have ended this node's pair while it served alone. `is_other_generation`: a quorum
+        // was forced between the two lists.
         missed_removal
             || is_renumbered
             || self.was_left_behind(now, next, leases)
@@ -123,6 +135,7 @@ impl Membership {
 
     /// Handles a later list that omits this node. This node is no voter any more, so its lease is not renewed.
     fn leave(&mut self, now: Instant, list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        // The leases were switched at the first removal, so only the latest list has to be remembered.
         if self.is_removed() {
             self.removed_by = Some(list);
             return;

@@ -14,6 +14,17 @@
 //!
 //! Whatever no rule allows is refused, and may need a forced quorum. `docs/development/lease-protocol.md` has the whole
 //! argument, and its limits.
+//!
+//! This file only decides. `membership.rs` calls `adoption` for each committed list that arrives, and `list_of_changed_file`
+//! in each poll, and passes the result to `activate`. The rules read this state of `membership.rs` and `heartbeats.rs`:
+//!
+//! - `list` is the list in use, and `name` its digest. `latest()` is the same list, unless this node has been removed: then
+//!   it is the list that omits this node.
+//! - `configured` are the nodes of this node's configuration, and `promised` is the latest version that it has accepted.
+//! - `is_known` is true for a listed or configured host. `running_peers` are the recent heartbeats of such hosts, and
+//!   `peer_or_stranger` finds that of any host.
+//!
+//! A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 
 use core::net::IpAddr;
 
@@ -74,6 +85,7 @@ impl Membership {
             // The cluster may have got its identity while this node was down.
             list.version > self.list.version
         } else {
+            // Two lists of format 1 both lack an identity, and count as one cluster. The planted bug accepts any cluster.
             self.list.identity == list.identity || leases.plants.has(Plant::NoClusterIdentity)
         }
     }
@@ -83,6 +95,7 @@ impl Membership {
         if !self.is_known(from) {
             return None;
         }
+        // A truncated list (`older_lists.rs`) has the same version as the whole one, so this precedes the next check.
         if self.is_cut_from(list) {
             return Some(Adoption::Restart);
         }
@@ -114,6 +127,7 @@ impl Membership {
 
     /// *Follow*: the sender is active under `list`, and this node's cluster is not active, or is younger.
     fn follows(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
+        // The planted bug confines this rule to blank nodes.
         if !self.is_blank() && leases.plants.has(Plant::StuckListsWait) {
             return false;
         }

@@ -11,6 +11,19 @@
 //! 3. A leader's first list changes no vote. It supersedes whatever earlier leaders have proposed.
 //!
 //! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has its additional rules.
+//!
+//! `Membership::poll` calls `lead` while this node leads and has a lease. This file relies on:
+//!
+//! - `membership.rs`: `list` is the committed list, and `configured` the nodes that it should have. `accept` and `acknowledge`
+//!   are a follower's steps, which the leader takes too. `receive` records the acknowledgements of the others.
+//! - `heartbeats.rs`: `peer` and `digest_of` give a node's last heartbeat and the digest of its configuration, or `None` if the
+//!   node is down. A node `disagrees` if it runs with another digest than this node.
+//! - `two_nodes.rs`: `awaits_pair` means that only two voters are left and configured, but the two-node rule has not begun.
+//!   `is_unstated_pair` means that the rule applies, but the list is of a format that could not state it.
+//! - `Leases`: `voters_are_settled` ends the wait of rule 2. `is_expired` and `is_drained` are the leader's knowledge that a
+//!   node's lease has expired, and that it has no address.
+//!
+//! A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,8 +38,8 @@ use crate::message::{Message, Term};
 use crate::node_list::{ListVersion, NODES_MAX, NodeList};
 use crate::{Effect, Leases, Member, Plant};
 
-/// How long the leader waits for the remaining live voters once it has both majorities, so that a voter with a slow disk
-/// does not fall behind the others' list.
+/// How long the leader waits for live voters beyond both majorities, so that a voter with a slow disk does not fall behind the
+/// others' list. The wait counts from `Proposal::since`, not from when the majorities were reached.
 const SLOW_DISK_WAIT: Duration = Duration::from_secs(1);
 
 /// A list that this node has proposed.
@@ -84,11 +97,12 @@ impl Membership {
         if !is_proposed {
             self.propose(now, wanted, leases, out);
         }
+        // The leader's own acknowledgement is retried in each round, because its write or its silence may not have ended.
         self.acknowledge(now, leases, out);
         self.drive_proposal(now, leases, out);
     }
 
-    /// The list that this node wants to commit now, if any. Its version is not set yet.
+    /// The list that this node wants to commit now, if any. Its version is not set yet. This may transfer the leadership.
     fn wanted_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
         // Rule 2. The list that begins a pair changes no voter, so it need not wait for earlier leases.
         if !leases.voters_are_settled(now) && !self.awaits_pair() {
@@ -105,7 +119,8 @@ impl Membership {
         Some(list)
     }
 
-    /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now.
+    /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now. A leader that is the
+    /// last node to leave transfers its leadership here.
     fn next_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
         // Before anything changes, the present nodes commit their first list, or what an older format did not store.
         if self.is_blank() || self.list.identity.is_none() || self.is_unstated_pair() {
@@ -134,6 +149,7 @@ impl Membership {
 
     /// The list that begins a change: it adds the new nodes without a vote, and marks the unconfigured ones as leaving.
     fn list_with_marked_nodes(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
+        // One edited file must not change the cluster. The planted bug lets it.
         if !self.majority_agrees(now) && !leases.plants.has(Plant::OneFileSuffices) {
             return None;
         }
@@ -165,6 +181,7 @@ impl Membership {
                 list.remove(member);
             }
 
+            // The planted bug also proposes a list whose voters are down.
             let can_commit = self.has_both_majorities(&list, leases, |node| self.can_store(now, node));
             if can_commit || leases.plants.has(Plant::ProposalCountsAtAStart) {
                 return Some(list);
@@ -206,6 +223,7 @@ impl Membership {
         }
         for (member, entry) in self.list.leaving() {
             let is_other = entry.address != self.me;
+            // `retained` are the nodes that the caller does not want removed yet.
             if is_other && leases.is_drained(member) && !self.retained.contains(&entry.address) {
                 members.push(member);
             }
@@ -276,6 +294,7 @@ impl Membership {
 
     /// Switches to the proposed list. The other nodes learn of the commit from the name in this node's next message.
     fn commit(&mut self, now: Instant, list: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
+        // The partner is looked up first, because `activate` replaces `list` and `is_pair`.
         let removed_partner = if self.is_pair {
             self.list.voter_addresses().find(|voter| list.find(*voter).is_none())
         } else {
@@ -288,6 +307,7 @@ impl Membership {
             // The partner gets no more heartbeats, and would take over while this node's next lease is running.
             self.send_list(partner, out);
         }
+        // If this commit has left two voters, the list that begins their pair should follow without waiting for a poll.
         self.hasten_pair();
     }
 
@@ -356,6 +376,7 @@ impl Membership {
 
     /// The digest of another configuration that the cluster should follow instead of this node's, if there is one.
     fn prevailing_configuration(&self, now: Instant) -> Option<u32> {
+        // The usual case: all running nodes have this node's configuration.
         if !self.peers.values().any(|peer| self.is_other_configuration(peer.advertisement.configured_digest))
         {
             return None;

@@ -5,7 +5,8 @@
 //! everything, and is promoted like a new node. Only a majority of them that reaches no survivor can still serve.
 //! That would be split brain, which the protocol cannot rule out here: the operator vouches that they are down.
 //!
-//! The first step is in the cluster machine's `commands/force_quorum.rs`.
+//! Step 1 is in `core/cluster/src/commands/force_quorum.rs`, and uses `force_refusal`. Step 2 is `force`. Step 3 is in
+//! `activation.rs` and `rivals.rs`, and step 4 in `membership.rs` and `changes.rs`.
 //!
 //! 1. The node waits a second, or a grant if that is longer. It refuses if it receives heartbeats from a majority or a
 //!    lease holder. Then it sends three ARP or neighbour discovery probes for each address, and refuses if any is
@@ -18,6 +19,10 @@
 //!    does the node that forces. If two nodes of a cluster hold one address, the later generation prevails.
 //! 4. A lost node that returns receives the list in reply to its first heartbeat, long before its start-up silence
 //!    ends. The leader promotes it like a new node.
+//!
+//! From `membership.rs`, this file uses `list`, the list in use, and `latest()`, which differs only on a removed node: there it
+//! is the list that omits the node. A *blank* node has no committed list. `running_peers` and `peer_with_same_list`
+//! (`heartbeats.rs`) give the recent heartbeats of other nodes.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -53,13 +58,16 @@ impl Membership {
             if !self.configured.contains(&self.me) {
                 return Some(Refusal::Removed);
             }
-            // A removed node receives no heartbeats, so it relies on the answers of the voters that have removed it.
+            // A removed node receives no heartbeats, so it relies on the `ServedElsewhere` answers of the voters that have
+            // removed it. `Membership::receive` records those.
             let mut removers = self.latest().voter_addresses();
             if let Some(remover) = removers.find(|voter| self.is_active_elsewhere(now, *voter)) {
                 return Some(Refusal::ServedElsewhere(Some(remover)));
             }
         }
 
+        // A node defers while it knows that nodes with another list serve. Like a removed or abstaining node it then gives
+        // no vote, so the voters that it hears do not show that there is a majority.
         let defers = leases.defers_to_foreign_list(now);
         let votes = !self.is_removed() && !leases.voters.is_abstaining() && !defers;
         let has_majority = leases.lease_end().is_some() || (votes && self.hears_own_majority(now));
@@ -93,6 +101,7 @@ impl Membership {
         list.version = ListVersion { term, number: 0 };
         list.ensure_identity();
 
+        // `Restart` releases all addresses and begins the start-up silence (step 3).
         self.activate(now, list, Adoption::Restart, leases, out);
     }
 
@@ -135,7 +144,7 @@ fn first_term(latest_term: u64, unix_seconds: u64, node: Member) -> u64 {
     // learnt of. If the clock is behind, the upper half still grows by one.
     let seconds = unix_seconds.min(SECONDS_MAX).max((latest_term >> 32) + 1);
 
-    // The node's number tells apart two forces in the same second.
+    // The node's number tells apart two forces in the same second. It has the eight bits from 24 to 31.
     let node_bits = u64::from(node.0 % 256) << GENERATION_SHIFT;
     seconds.saturating_mul(1 << 32) | node_bits
 }

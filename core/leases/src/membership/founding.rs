@@ -5,6 +5,14 @@
 //! all of them, and none has a list. A single node and a pair are a quorum alone, and do not wait.
 //!
 //! The option `new-cluster` overrides this in either direction: see [`Membership::set_new_cluster`].
+//!
+//! `membership.rs` calls `poll_founding` in each poll, and makes the leases abstain unless `votes_while_blank`. The cluster
+//! machine sets the options, and reports the missing founders to the operator. This file reads these parts of `Membership`:
+//!
+//! - `list` has the configured nodes while this node is blank, and `name` is its digest.
+//! - `peer` is a node's recent heartbeat (`heartbeats.rs`), which has only the name of its list. `received` has the whole
+//!   lists that other nodes have sent, and that this node has not adopted (`other_lists.rs`).
+//! - `promised` is the version of the latest proposal that this node has accepted, or the default if there is none.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -105,6 +113,7 @@ impl Membership {
 
     /// Whether this node, which is blank, votes: it [may found a cluster](Self::may_found), or a planted bug lets it.
     pub(super) fn votes_while_blank(&self, leases: &Leases) -> bool {
+        // Each reason to abstain has its own deliberate bug, which lets the node vote all the same. Only tests enable them.
         let plant = if self.only_joins() { Plant::JoiningNodeFounds } else { Plant::MajorityFounds };
         self.may_found() || leases.plants.has(plant)
     }

@@ -3,6 +3,10 @@
 //! The leases count only messages under this node's own list. A change of the nodes also has to know who runs under
 //! other lists, and with which configuration, so the membership keeps its own record. A host is *down* once its last
 //! heartbeat is older than [`PEER_TIMEOUT`]. That says nothing about its lease, which only the leases can declare expired.
+//!
+//! `Membership::receive` records each heartbeat, and `Membership::poll` drops the old ones. The other modules of the membership
+//! use the queries. The records are two maps in `membership.rs`: `peers` for hosts that are listed or configured (`is_known`),
+//! and `strangers` for all others. A list's *name* is its digest, and `self.name` is that of this node's list.
 
 use core::net::IpAddr;
 
@@ -27,6 +31,7 @@ pub(super) struct Peer {
     pub(super) generation: u64,
     /// Whether the host receives this node's messages under that list.
     pub(super) hears_me: bool,
+    /// What the heartbeat has carried for the membership, such as the digest of the host's configuration.
     #[cfg_attr(feature = "serde", serde(alias = "says"))]
     pub(super) advertisement: Advertisement,
 }
@@ -51,6 +56,7 @@ impl Peer {
 }
 
 impl Membership {
+    /// Stores a host's heartbeat. Even a delayed one replaces the record, unless it would make an inactive host active.
     pub(super) fn record_heartbeat(&mut self, from: IpAddr, peer: Peer) {
         if let Some(recorded) = self.peers.get_mut(&from) {
             // A delayed heartbeat must not make its sender look active again: other nodes adopt an active node's list.
@@ -62,7 +68,7 @@ impl Membership {
         } else if self.is_known(from) {
             self.peers.insert(from, peer);
         } else {
-            // No list limits the number of strangers, so this node does.
+            // No list limits the number of strangers, so this node does. It drops the one with the lowest address.
             if self.strangers.len() >= NODES_MAX {
                 self.strangers.pop_first();
             }

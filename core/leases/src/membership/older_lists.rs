@@ -6,6 +6,16 @@
 //! A node stores such a list again, with a checksum, unless it is *in doubt*: the configuration names nodes that the list
 //! lacks. Then either the cluster is growing, or the file was cut, and only other nodes can tell. A node in doubt adopts
 //! the whole list if one sends it. Until it knows, it does not serve on its own vote alone.
+//!
+//! The flag `is_in_doubt` is a field of `Membership`. Other files use this one as follows:
+//!
+//! - `Membership::new` calls `resume_older_list`, which may set the flag.
+//! - `Membership::poll` calls `poll_doubt`, which may clear it. So does any switch to another list (`activation.rs`).
+//! - `awaits_contact` (`two_nodes.rs`) keeps the node from taking a lease while `doubts_own_quorum`.
+//! - `adoption.rs` recognises the whole list by `is_cut_from`.
+//!
+//! `name` is the digest of this node's `list`. `received` has the lists that other nodes have sent and that were not adopted;
+//! `other_lists.rs` asks the unlisted nodes for them.
 
 use core::net::IpAddr;
 
@@ -49,7 +59,8 @@ impl Membership {
 
     /// Whether the list is in doubt, and makes this node a quorum by itself.
     pub(super) fn doubts_own_quorum(&self) -> bool {
-        // A file that states the two-node rule was written for two voters, so it has lost none.
+        // A file that states the two-node rule was written for two voters, so it has lost none. An unstated pair has two
+        // voters without that statement, and may be the remains of three.
         self.is_in_doubt && (self.list.voters().count() == 1 || self.is_unstated_pair())
     }
 

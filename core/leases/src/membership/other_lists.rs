@@ -4,6 +4,17 @@
 //! A node without a lease therefore sends its list to such nodes, and they answer with theirs. It may then
 //! [adopt](super::adoption) one. It remembers those that it refuses, because an operator needs to see them before
 //! forcing a quorum.
+//!
+//! `Membership::poll` calls `ask_for_lists`, and `Membership::receive` calls `handle_refused_list`. The status report uses
+//! `known_lists`. This file relies on these parts of `membership.rs`:
+//!
+//! - `received` is filled here. `active_elsewhere` is filled by `Membership::receive`, from the `ServedElsewhere` answers of
+//!   other nodes. Both are pruned here.
+//! - `list` is the list in use, and `name` its digest. On a removed node, `removed_by` and `latest()` are the list that omits
+//!   it. On any other, `latest()` is `list`.
+//! - `send_list` sends `latest()`, at most once per poll and host. `inform` does the same, but skips unrelated hosts.
+//!
+//! A node is *active* while it has a lease and its start-up silence is over.
 
 use alloc::vec::Vec;
 use core::iter;

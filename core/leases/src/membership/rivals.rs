@@ -6,6 +6,13 @@
 //!
 //! The contact may be one-sided, because a host sends heartbeats only to the nodes of its own list. Then the node that
 //! receives them decides, and their sender obeys in [`Leases::handle_foreign`].
+//!
+//! `Membership::receive` calls `answer_rival` for a heartbeat under another list that does not show this node's cluster. The
+//! cluster machine calls `prevails_over` (`node/receiving.rs`), and passes the result to `handle_foreign`.
+//!
+//! A heartbeat has only the *name* of its sender's list, a digest, and `founded`: when its cluster was founded, or 0 if it has
+//! no identity. `self.name` and `self.founded()` are this node's. The *generation* of a list grows with each forced quorum.
+//! `peer_or_stranger` and `peer_with_same_list` (`heartbeats.rs`) return a host's recent heartbeat.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -74,12 +81,14 @@ impl Membership {
         // The leases handle a conflict over this node's own addresses. This one is over those of its peers.
         if leases.peers.any_holds(now, leases.timing.lease, &report.lists().holds) {
             if self.prevails_over(now, from, sender.list_name) {
+                // `Revoked` tells the rival host to give up its lease and its addresses.
                 out.push(Effect::SendToAddress(from, Message::Revoked { incarnation: report.incarnation }));
             }
             return;
         }
 
-        // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile.
+        // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile. A node
+        // that itself defers to a foreign list cannot claim that.
         let sender_has_no_cluster = sender.advertisement.founded == 0;
         if sender_has_no_cluster && self.hears_own_majority(now) && !leases.defers_to_foreign_list(now) {
             out.push(Effect::SendToAddress(from, Message::ServedElsewhere { by_sender: true }));

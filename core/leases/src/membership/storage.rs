@@ -3,8 +3,11 @@
 //! A node acknowledges a proposal only while the disk has both. So a restart can neither take it back to an earlier list
 //! than the one that it acknowledged under, nor make it accept an earlier proposal.
 //!
-//! The caller does the writing. It gets an [`Effect::Keep`], and reports the result with [`Membership::stored`] or
+//! The caller does the writing. It gets an `Effect::StoreList`, and reports the result with [`Membership::stored`] or
 //! [`Membership::store_failed`]. Only one write runs at a time, because two could end in either order.
+//!
+//! Whoever changes `Membership::list` or `Membership::promised` calls `invalidate` and then `store`. `Membership::poll` calls
+//! `store` too, which retries a failed write. A write is identified by its list's *name*, a digest.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -19,6 +22,9 @@ use crate::{Effect, Leases, Plant};
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How far the disk is behind this node's list and promise.
+///
+/// Starting a write clears `dirty` and sets `writing`. A change during the write sets `dirty` again, and so does a failure.
+/// `failed_at` stays set during the retries, until one succeeds.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Storage {
@@ -68,6 +74,7 @@ impl Membership {
     /// The committed list, with the promise if that is later.
     fn list_to_store(&self, leases: &Leases) -> NodeList {
         // Of a proposal, only the version is stored. Its nodes must not count after a restart: it may never be committed.
+        // The planted bug, which only tests enable, stores them.
         let mut list = match &self.accepted {
             Some(accepted) if leases.plants.has(Plant::ProposalCountsAtAStart) => accepted.list.clone(),
             _ => self.list.clone(),
@@ -78,7 +85,7 @@ impl Membership {
         list
     }
 
-    /// Reports that an [`Effect::Keep`] has completed: the list with this name is stored durably.
+    /// Reports that an `Effect::StoreList` has completed: the list with this name is stored durably.
     pub fn stored(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
         if self.storage.writing != Some(name) {
             return;
@@ -86,6 +93,7 @@ impl Membership {
 
         self.storage.writing = None;
         self.storage.failed_at = None;
+        // An accepted proposal may have been waiting for this write. If it leads to a pair, the next poll is due at once.
         self.acknowledge(now, leases, out);
         self.hasten_pair();
 
@@ -93,8 +101,9 @@ impl Membership {
         self.store(now, leases, out);
     }
 
-    /// Reports that an [`Effect::Keep`] has failed. This node acknowledges no proposal until a retry has succeeded.
+    /// Reports that an `Effect::StoreList` has failed. This node acknowledges no proposal until a retry has succeeded.
     pub fn store_failed(&mut self, now: Instant, name: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
+        // The planted bug takes the failure for a success.
         if leases.plants.has(Plant::FailedWriteIsAcknowledged) {
             self.stored(now, name, leases, out);
             return;

@@ -22,6 +22,18 @@
 //!    partner has granted it. Until it learns, the majority respects its beacons.
 //!
 //! That node also withdraws its revocation of the partner, which no majority has confirmed.
+//!
+//! # Context
+//!
+//! `changes.rs` asks this file which list to propose and when to commit it. `activation.rs` applies rules 2 and 3 while it
+//! switches lists, when `self.list` is still the old list and `next` the new one. `Membership::poll` calls `poll_contact`.
+//!
+//! - `self.is_pair` is whether this node follows the rule. `NodeList::is_pair` is only what a list shows of it.
+//! - `configured` are the nodes of the configuration. `peer` is a node's recent heartbeat, and `received` has the lists of other
+//!   nodes that this one has not adopted.
+//! - *Beacons* are frames on the clients' network that show which addresses a host serves (`core/cluster/src/beacons`).
+//! - A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false. Here each one
+//!   switches off the rule in which it appears.
 
 use core::net::IpAddr;
 
@@ -213,6 +225,7 @@ impl Membership {
     /// [spares](Leases::spares_partner) such an incarnation, so the revocation must end with the pair.
     pub(super) fn reinstate_partner(&self, leases: &mut Leases) {
         for voter in self.list.voters() {
+            // A revocation after a death notice stays, because that incarnation has certainly ended.
             if voter != leases.me && !leases.grants.is_dead(voter) {
                 leases.grants.reinstate(voter);
             }
@@ -222,6 +235,7 @@ impl Membership {
     /// Whether others have ended this node's pair while it was apart from them and had addresses. They may serve those
     /// addresses by now, so the lease that this node has granted itself must not run on.
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
+        // `apart_at` is when the partner counts as lost. A list's term names the leader that has made it.
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
         let is_own_list = next.get(next.version.term.leader).is_some_and(|leader| leader.address == self.me);
         if !is_apart || is_own_list || next.has_same_voters(&self.list) {

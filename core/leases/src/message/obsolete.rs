@@ -2,6 +2,10 @@
 //!
 //! A node that speaks only version 1 cannot share leases with this one, but it may serve the same addresses. So this node reads
 //! just enough of its heartbeats to know whether it does.
+//!
+//! `Message::decode` refuses these datagrams. The callers are `core/cluster/src/transport/obsolete.rs` and
+//! `core/ctdb/src/machine/who_serves/majority.rs`. Both versions begin with the same fields: the magic, the version, the sender's
+//! number, the identifier of its voter list, and the kind of message.
 
 use standin_base::bytes::Reader;
 

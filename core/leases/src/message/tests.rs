@@ -1,4 +1,6 @@
 //! Tests of the wire format: random messages survive encoding, arbitrary bytes cause no panic, and version 1 is recognised.
+//!
+//! The format is in `message.rs`, that of the address lists in `lists.rs`, and the reader for version 1 in `obsolete.rs`.
 
 use core::net::{IpAddr, Ipv4Addr};
 
@@ -36,6 +38,7 @@ prop_compose! {
 prop_compose! {
     /// Lists that the format can express: `coming` is a subset of `holds`, and the three lowest ranks are disjoint.
     fn lists()(holds in addresses(), leaving in addresses(), offers in addresses()) -> Lists {
+        // The lists are derived from three random sets. `refused`, `useless` and `cut_off` are the three lowest ranks.
         let refused = offers.iter().copied().filter(|address| !leaving.contains(address)).collect();
         let not_refused = offers.iter().copied().filter(|address| leaving.contains(address));
         let useless = not_refused.clone().filter(IpAddr::is_ipv4).collect();
@@ -134,6 +137,7 @@ proptest! {
     #[test]
     fn any_datagram_is_read_or_refused(bytes: Vec<u8>, version in 1..4_u32, kind in 0..13_u32) {
         let mut datagram = Vec::new();
+        // The three zeros are the sender and the two halves of the voter list's identifier.
         Writer::new(&mut datagram).all_u32_le([MAGIC, version, 0, 0, 0, kind]);
         datagram.extend(bytes);
 
@@ -158,13 +162,15 @@ fn five_thousand_neighbours_fit_into_a_few_packets() {
 
 /// A datagram of version 1 from [`SENDER`].
 fn version_1(voters: u64, kind: u32, fields: &[u8]) -> Vec<u8> {
+    // The literal is the magic, version 1 and sender 3, each as a little-endian u32.
     [b"AELS\x01\0\0\0\x03\0\0\0", &voters.to_le_bytes()[..], &kind.to_le_bytes(), fields].concat()
 }
 
 /// A heartbeat of version 1 whose sender holds `held` addresses, and neither releases nor offers any.
 fn version_1_heartbeat(voters: u64, held: u8) -> Vec<u8> {
     let mut fields = Vec::new();
-    // The fields that nobody reads, the number of held addresses, those addresses, and two empty lists.
+    // The fields that nobody reads (`SKIPPED_BYTES`), the number of held addresses, those addresses of 16 bytes each, and two
+    // empty lists. The values 7 and 9 are arbitrary.
     fields.extend([7; 52]);
     fields.extend([held, 0, 0, 0]);
     fields.extend([9; 16].repeat(held.into()));

@@ -1,4 +1,7 @@
 //! Describes each message in a few words, for the simulator's traces and pages. No decision depends on these texts.
+//!
+//! `core/cluster/src/wire_text.rs` and the simulators call `describe`. `message.rs` explains each message. A `Member`, printed
+//! as `node.0`, is a node's number, and a grant for heartbeat 0 is a denial.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};

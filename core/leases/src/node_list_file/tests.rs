@@ -1,4 +1,7 @@
 //! Reading and writing files of every format, whole and damaged. Formats 1 to 3 have no checksum.
+//!
+//! The header of `node_list_file.rs` describes the formats. `open` is the daemon's reader: it uses the configured nodes to notice
+//! a cut, and marks a list that has no checksum. `parse` does neither. The files in `tests/frozen` were written by releases.
 
 use proptest::prelude::*;
 
