@@ -8,6 +8,19 @@
 //! | `connections` | lists, tracks and resets TCP connections |
 //! | [`routes`] | the routes and rules that come with an address; gateways and other programs' routes |
 //! | `netlink`, `kernel_state`, `raw_sockets`, `checksum` | what those share: requests to the kernel, its reports, and raw packets |
+//!
+//! Both daemons (`daemon/cluster` and `daemon/ctdb`) and the preflight check open a `Net`. `neighbours/announcements.rs` and
+//! `neighbours/holder_search.rs` add further methods to it. Most methods here hand their work to one of these:
+//!
+//! - `RequestThread` (`addresses/request_thread.rs`) changes addresses in the order of the requests, because those calls can
+//!   block.
+//! - `Kernel` (`kernel_state.rs`) is a netlink connection with a copy of the interfaces and addresses, its `KernelState`.
+//!   Queries read that copy. The *monitor* task turns its changes into `Fact`s for the daemon's state machine.
+//! - `Held` (`neighbours/duplicate_address.rs`) has the addresses of this host, and their *defence*
+//!   (`standin_base::defence`): if another host *claims* one by ARP or neighbour discovery, this host announces it again and
+//!   *probes*, that is, asks who has it.
+//!
+//! A `Placed` is an address with its interface and prefix length.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -89,14 +102,16 @@ struct Shared {
     packets: raw_sockets::RawSockets,
     /// The task that turns the kernel's reports into facts.
     monitor: AbortHandle,
+    /// Shared with `kernel`, and notified when an interface changes.
     links_changed: Arc<Notify>,
     /// Asks the monitor to send all pending facts, and then to reply.
     flush_monitor: UnboundedSender<oneshot::Sender<()>>,
     /// The addresses that this host watches and defends against other hosts' claims.
     held: Arc<duplicate_address::Held>,
-    /// The probes that wait until their addresses are among `held`.
+    /// The probes that wait until their addresses are among `held`. `neighbours/announcements.rs` adds and removes them.
     postponed_probes: Mutex<BTreeSet<PostponedProbe>>,
-    /// The addresses for which the network itself may answer.
+    /// The addresses for which the network itself may answer, as a cloud's does. Announcements and the search for holders
+    /// read it.
     balanced: Mutex<BTreeSet<IpAddr>>,
     /// The task that receives other hosts' claims by ARP.
     ipv4_listener: OnceLock<AbortHandle>,
@@ -106,6 +121,7 @@ struct Shared {
     defender: OnceLock<AbortHandle>,
 }
 
+/// A probe that an announcement has left out, because its address was not watched yet.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct PostponedProbe {
     address: IpAddr,
@@ -195,6 +211,7 @@ impl Net {
         let mut pause = Duration::from_millis(1);
         while self.look_up(|state| is_pending(state, placed)).await == Ok(true) {
             tokio::time::sleep(pause).await;
+            // The pause grows slowly, so that the usual short wait is not overshot by much. `add` limits the total.
             pause += pause / 4;
         }
     }
@@ -228,7 +245,8 @@ impl Net {
         self.shared.requests.send(Request::Label(labels));
     }
 
-    /// From now on IPv4 addresses get a metric, and these IPv6 addresses are not deprecated.
+    /// From now on IPv4 addresses get a metric, and the `preferred` IPv6 addresses are not deprecated. CTDB mode does not
+    /// call this.
     pub(crate) fn configure_addresses(&self, preferred: BTreeSet<IpAddr>) {
         self.shared.requests.send(Request::Configure(preferred));
     }
@@ -323,6 +341,8 @@ impl Net {
                 continue;
             }
 
+            // For a `balanced` address this tests whether the network itself answers. It goes first, so that its reply is
+            // known before any to the packet below.
             net.ask_nobody(interface, *address).await;
             match packet {
                 Packet::Announcement(..) => _ = net.announce(interface, *address).await,
@@ -331,12 +351,13 @@ impl Net {
         }
     }
 
-    /// From now on other hosts' claims to these addresses are not answered.
+    /// Replaces the *provisional* addresses, for which other hosts' claims are not answered: the other host may be the
+    /// partner of a split pair, and would answer in turn.
     pub(crate) fn set_provisional(&self, addresses: &BTreeSet<IpAddr>) {
         lock(&self.shared.held.defence).set_provisional(addresses);
     }
 
-    /// From now on other hosts' claims are answered only as far as this lease allows.
+    /// From now on other hosts' claims are answered only as far as this lease allows: a later claim may be the next holder's.
     pub(crate) fn set_lease(&self, clock: Clock, lease: Lease) {
         self.shared.held.set_lease(clock, lease);
     }
@@ -355,6 +376,8 @@ impl Net {
     ///
     /// # Errors
     /// If it cannot be sent: no route, no privilege, or ends of two families.
+    ///
+    /// Such a *tickle* makes a client send a packet, so that the new holder of an address can reset its old connection.
     pub async fn tickle(&self, from: SocketAddr, to: SocketAddr) -> io::Result<()> {
         let packet = tickle::packet(from, to)?;
         self.shared.packets.ip(&packet, to)
@@ -378,7 +401,7 @@ impl Net {
     }
 
     /// As [`kill_connections`](Self::kill_connections), but returns the connections, and spares those of an equal link-local
-    /// address on another interface.
+    /// address on another interface. `which` selects all connections, or only those that could still send without the address.
     pub(crate) async fn destroy_connections(&self, placed: &Placed, which: Which) -> tcp_kill::Killed {
         let index = self.index_of(&placed.interface).await;
         let local_end = tcp_sockets::LocalEnd::of(placed, index);
@@ -455,6 +478,7 @@ impl Net {
 
         // The refresh has consumed reports that would have woken the monitor.
         if kernel.state.has_news() {
+            // This only wakes it, so nobody waits for the reply.
             let (reply, _) = oneshot::channel();
             let _ = self.shared.flush_monitor.send(reply);
         }

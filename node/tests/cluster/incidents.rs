@@ -6,6 +6,19 @@
 //!
 //! The hosts are network namespaces. A test returns at once if `hosts` cannot make them. `assert_in_time!` marks the
 //! assertions that a stall of the test machine can break.
+//!
+//! The helpers are from `main.rs` and `common/bed.rs`:
+//!
+//! - `write` installs the configuration. `nodes_line`, `section` (one address, on `eth1`) and `prefer` are parts of its text,
+//!   and `LONG_LEASES` is a timing that outlasts the stalls of a busy machine.
+//! - `shell` runs a script on a node, and `standin` that command; both return the output. `log` is the daemon's log.
+//! - `shows` waits until a text contains a string, `wait` until a condition holds, and `served_by_any` until each address of
+//!   a `Client` answers from one of the given nodes. The client keeps asking, and so measures downtime.
+//! - `wait_out_start_up` waits until addresses no longer move for balance.
+//!
+//! Nodes 0, 1 and 2 are 10.77.0.1 to 10.77.0.3 on the private network; the virtual IPs are in 10.78.0.0/16, the public one.
+//! In `Testbed::folder`, `moves` is the node's `/var/lib/standin`. A *part* of a file is the recording of one run of one
+//! daemon.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -94,6 +107,7 @@ fn events_of(file: &[u8]) -> String {
 
 /// The first recording of a file, with one record replaced: the first for which `change` returns a replacement.
 fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<'a>>) -> Vec<u8> {
+    // The magic is followed by four bytes of version. The cut covers all times, so it yields the whole part as a file.
     let records_start = standin_recording::file::MAGIC.len() + 4;
     let part = parts(file).next().unwrap().cut(0, u64::MAX);
 
@@ -156,6 +170,7 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     let file = incident_file(&bed, 0);
     let modes =
         shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*");
+    // The ring, the directory and its one incident are for their owner alone.
     assert_eq!(modes, "600\n700\n600\n");
 
     let (account, page) = replay_to_account_and_page(&file);
@@ -285,6 +300,7 @@ fn assert_replay(path: &Path, arguments: &[&str], expected: Expected) {
 
 /// Damages a valid file in several ways, and replays each result from `path`.
 fn bad_files_are_replayed_as_far_as_valid(valid: &[u8], path: &Path) {
+    // The cut must end inside a record.
     let truncated = &valid[..valid.len() - 13];
     fs::write(path, truncated).unwrap();
     assert_replay(
@@ -294,6 +310,7 @@ fn bad_files_are_replayed_as_far_as_valid(valid: &[u8], path: &Path) {
     );
 
     let mut flipped = valid.to_vec();
+    // The first quarter ends inside the first of the two recordings, which is node 0's.
     flipped[valid.len() / 4] ^= 4;
     fs::write(path, flipped).unwrap();
     let message = "in the recording of 10.77.0.1: ";
@@ -440,6 +457,7 @@ fn downtime_of_a_pulled_cable_is_the_clients() {
     compare_downtimes(&Failure {
         testbed_name: "toml-pulled",
         inject: |bed| {
+            // The last argument says whether the cable is plugged in.
             bed.cable(0, Network::Private, false).unwrap();
             bed.cable(0, Network::Public, false).unwrap();
         },
@@ -546,6 +564,7 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
     assert_contains(&standin(&bed, 0, "incident list"), "daemon crashed on this host");
     start_and_serve(&bed, &client);
     shows(|| log(&bed, 0), "-crash.rec");
+    // `first` is the time of the oldest snapshot, which is zero until the ring overwrites the start of the run.
     assert!(parts(&save(&bed, 0)).any(|part| part.crashed && part.first > 0), "the ring has not wrapped");
     assert_contains(&replay_ok(&file, &[]), "daemon killed or crashed: 10.77.0.1");
 
@@ -575,6 +594,7 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
 fn configure_addresses(bed: &Testbed, count: usize) {
     let mut text = nodes_line(&ALL);
     for index in 0..count {
+        // 250 addresses in each /24, from .1 on.
         let address = Ipv4Addr::from([10, 78, 1 + (index / 250) as u8, 1 + (index % 250) as u8]);
         text += &section(&address);
     }
@@ -624,7 +644,8 @@ fn the_default_ring_follows_the_number_of_addresses_at_a_reload_and_a_start() {
     assert!(!log(&bed, 0).contains("recorder-stopped"), "{}", log(&bed, 0));
 }
 
-/// The incident in the state directory of 0.3.0 must be listed, saved, replayed and explained.
+/// The incident in the state directory of 0.3.0 must be listed, saved, replayed and explained. Its name, addresses and times
+/// are those of the sample in `tests/frozen/incidents`.
 fn assert_old_incident_is_usable(bed: &Testbed) {
     assert_contains(&standin(bed, 0, "incident list"), "node 10.89.0.3 lost; failover from a lost node");
 
@@ -648,6 +669,7 @@ fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told(
     // Without a daemon, the command reads the files itself.
     assert_old_incident_is_usable(&bed);
 
+    // The daemon starts only on a host that has the address of one of the sample's nodes.
     shell(&bed, 0, "ip address add 10.89.0.1/24 dev eth0");
     bed.start(0).unwrap();
     wait(LIMIT, || standin(&bed, 0, "status").contains("10.89.0.3"), || log(&bed, 0));

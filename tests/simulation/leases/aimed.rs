@@ -5,6 +5,16 @@
 //! seed must end with the address on two hosts. Without it, none may.
 //!
 //! Times are in microseconds. `AIMED_TRACE=SEED` prints the trace of that seed.
+//!
+//! `World` (`world.rs`) simulates the nodes and their network. `strike` applies a fault now, `at` schedules an event, and
+//! `run` continues up to an absolute time, or until `twice` describes a split brain. `Fault::Move(address, node)` sets where
+//! the leader should place an address, `Fault::Restart(node, downtime)` restarts a daemon, and `Event::Reads(node, count)`
+//! gives a node a configuration without the last `count` nodes. `main.rs` reads `PLANS` to know which bugs are covered here.
+//!
+//! The crate documentation of `standin_leases` defines the terms. In short: a lease needs *grants* from a majority, here two
+//! other voters, and each lasts about `TIMING.requested()`. When the leader's grant to a node runs out, it sends an *expiry
+//! query*, and *revokes* the node once a majority confirms. A node that starts grants and confirms nothing during its
+//! *start-up silence*.
 
 use standin_core::time::Duration;
 use standin_leases::timing::Timing;
@@ -68,12 +78,14 @@ fn cut_one_way(world: &mut World, from: usize, to: usize, period: Period) {
 fn return_during_expiry_query(world: &mut World, seed: u64, roles: Roles) {
     let Roles { leader, first, second, .. } = roles;
 
-    // A slow clock lengthens the lease, and fast clocks shorten the grants.
+    // A slow clock lengthens the lease, and fast clocks shorten the grants. Rates are in millionths, so this is the 1 %
+    // that the protocol tolerates.
     world.set_clock_rate(LOST, -10_000);
     for voter in [leader, first, second] {
         world.set_clock_rate(voter, 10_000);
     }
 
+    // The seeds step through both times by milliseconds: 40 values of the first for each value of the second.
     let first_returns = TIMING.requested().0 + (seed % 40) * MS;
     let second_leaves = (60 + (seed / 40) % 50) * MS;
     cut(world, leader, LOST, Period { after: 0, span: 1_000 * MS });
@@ -111,6 +123,7 @@ fn assign_before_lease(world: &mut World, seed: u64, roles: Roles) {
     }
 
     // It comes back to two voters that have missed the revocation.
+    // The seeds move that moment from 50 ms before the query to 50 ms after it.
     let leader_unheard_at = query_at - 50 * MS + (seed % 100) * MS;
     for voter in [first, second] {
         cut(world, voter, LOST, Period { after: lost_at, span: query_at - lost_at + 60 * MS });

@@ -12,6 +12,19 @@
 //! [`Quorum::heartbeat_sent`] and [`Quorum::heartbeat_granted`] with this node's own. A node that is a quorum alone needs no
 //! permits, but reserves and records grants too, so that it is ready for more voters.
 //!
+//! # What this relies on
+//!
+//! - `Reservations` and `Permits` (`permits.rs`) are the voter's and the holder's side of the rule. An address is *open*
+//!   there while it may answer, and `Permits::deadline` is when the fence must close for the sake of the open ones.
+//! - `Quorum::leases` has this node's address lists: `holds` (assigned), `coming` (assigned, but not added yet) and `leaving`
+//!   (unassigned, but not removed yet). Its *incarnation* changes with each lost lease, and during its *start-up silence* it
+//!   grants nothing. `Quorum::effects` has what the leases want done, including the grants that are not sent yet.
+//! - `Timing` has `lease` (its length), `retry` (when a heartbeat is repeated) and `fence` (how late the fence may close).
+//!
+//! The callers are in `node/`: `receiving.rs` and `sending.rs` for messages, `inputs.rs` for `expire_permits`, and
+//! `settle.rs` for the polls. A *pair* (two voters, of which either is a quorum) has no permits; `beacons/partner.rs` admits
+//! its addresses.
+//!
 //! # Nodes without a vote
 //!
 //! A node list that descends from a restored one can take the votes of nodes that still serve. The leader does not wait for
@@ -62,13 +75,14 @@ pub(super) struct Admission {
     revision: Option<(u64, u64)>,
     /// The assigned addresses without a permit.
     waiting: Vec<IpAddr>,
-    /// Since when there have been any.
+    /// Since when there have been any. Meaningless while `waiting` is empty.
     waiting_since: Instant,
     /// What this node, as a voter, has refused of its own last heartbeat.
     #[cfg_attr(feature = "serde", serde(default))]
     own_refusal: Addresses,
     /// The addresses that have lost their permits, and have not left the host yet.
     withdrawn: Addresses,
+    /// Only for reports. Unlike `withdrawn`, this is cleared after a fixed time, whether or not the addresses have left.
     #[cfg_attr(feature = "serde", serde(default))]
     lately_withdrawn: RecentWithdrawals,
     /// When this node of a pair has closed its fence to have the guard remove an address.
@@ -80,7 +94,8 @@ pub(super) struct Admission {
     sent_at: Instant,
     /// The voters whose lasting refusal has been logged.
     refusers: Vec<IpAddr>,
-    /// When the permits must be polled even without news.
+    /// When the permits must be polled even without news. Only `admit_and_withdraw` sets it, so it is `None` in a steady
+    /// state.
     due: Option<Instant>,
 }
 
@@ -100,7 +115,8 @@ struct RecentWithdrawals {
     last_at: Instant,
 }
 
-/// The time that an address is given to leave the host before its permit ends.
+/// The time that an address is given to leave the host before its permit ends. As a fraction of the lease, it leaves most of
+/// a permit for its renewal with any timing.
 const fn release_time(timing: &Timing) -> Duration {
     Duration(timing.lease.0 / 4)
 }
@@ -194,6 +210,7 @@ impl Admission {
 impl Quorum {
     /// Passes a message from the peer `node` to the leases, and reserves what they grant. `tagged` is its tagged fields.
     pub(crate) fn receive(&mut self, now: Instant, node: IpAddr, envelope: &Envelope, tagged: &[u8]) {
+        // The leases do not return their verdict on a heartbeat. It shows in the effects that they append from here on.
         let earlier_effects = self.effects.len();
         self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
 
@@ -315,6 +332,7 @@ impl Quorum {
 
     /// When the fence has to close, whatever the lease allows.
     pub(crate) fn permits_end(&self) -> Instant {
+        // A planted bug, for the simulator to find: the fence ignores the permits.
         if self.leases.plants().has(Plant::LeaseOutlastsPermit) {
             return Instant::NEVER;
         }
@@ -324,12 +342,14 @@ impl Quorum {
     /// Ends the lease if the fence has closed because of a permit. To be called before each input.
     pub(crate) fn expire_permits(&mut self, now: Instant) {
         let permits_end = self.permits_end();
+        // A lease that ends no later than the permits expires by itself.
         if now >= permits_end && self.leases.lease_end().is_some_and(|lease_end| permits_end < lease_end) {
             self.end_lease(now, permits_end);
         }
     }
 
-    /// When [`poll_permits`](Self::poll_permits) must be called next.
+    /// When [`poll_permits`](Self::poll_permits) must be called next. `Instant::START` means at once. News alone sets no
+    /// timer in a steady state, and waits for the next regular poll.
     pub(crate) const fn permits_due(&self) -> Option<Instant> {
         if self.admission.has_news && self.admission.due.is_some() {
             Some(Instant::START)
@@ -341,12 +361,15 @@ impl Quorum {
     /// Extends the permits, and acquires the waiting addresses that have one, each with its group.
     ///
     /// Returns the addresses that it releases because their permits are about to end, which would end the lease too.
+    ///
+    /// `group_of` returns equal keys for the addresses that must be acquired together.
     pub(crate) fn poll_permits<G: Ord>(
         &mut self,
         now: Instant,
         timing: &Timing,
         group_of: impl Fn(IpAddr) -> G,
     ) -> Vec<IpAddr> {
+        // In this order: a new incarnation clears `revision`, which makes `follow_holdings` compute `waiting` again.
         self.follow_incarnation();
         self.follow_holdings(now);
 
@@ -385,10 +408,12 @@ impl Quorum {
     ) -> Vec<IpAddr> {
         let admission = &mut self.admission;
 
-        // A permit is long enough if it leaves time for a release, or lasts as long as the lease.
+        // A permit is long enough if it leaves time for a release, or lasts as long as the lease. Permits must last
+        // strictly beyond `needed`, hence the microsecond less.
         let just_before_lease_end = Instant(lease_end.0.saturating_sub(1));
         let needed = (now + release_time(timing)).min(just_before_lease_end).max(now);
 
+        // One such address delays all that are waiting: see "Nodes without a vote" above.
         let is_held_by_non_voter =
             admission.reservations.is_held_outside(now, admission.permits.voters(), &admission.waiting);
         let admitted =
@@ -461,6 +486,7 @@ impl Quorum {
             .withdrawn
             .retain(|address| leases.has_yet_to_release(*address) && !leases.is_admitted(*address));
 
+        // This tests the previous `waiting`, so the time restarts only if nothing was waiting before.
         if admission.waiting.is_empty() {
             admission.waiting_since = now;
         }
@@ -495,6 +521,8 @@ impl Quorum {
     }
 
     /// Ends the lease, and keeps the fence closed for as long as the start-up silence.
+    ///
+    /// A node of a pair needs this to get rid of a contested address, because the guard acts only when the lease ends.
     pub(crate) fn close_fence(&mut self, now: Instant) {
         self.end_lease(now, now);
         self.leases.restart_silence(now);

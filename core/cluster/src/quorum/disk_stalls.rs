@@ -1,4 +1,7 @@
 //! Reports a disk that does not finish writing the node list. The node keeps running meanwhile, so this is only for the log.
+//!
+//! `Quorum` (`mod.rs`) owns the watch: `store_list` starts it, `list_stored` ends it, and `poll_list_write` polls it.
+//! `commands/reload.rs` uses the same timeout for reading the configuration.
 
 use standin_base::time::{Duration, Instant};
 

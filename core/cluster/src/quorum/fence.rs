@@ -3,6 +3,12 @@
 //! A *fence* silences this host's addresses when its lease ends, even if the daemon hangs. The *packet fence* drops their
 //! packets in the kernel. The *guard* is a separate process that removes them, which takes longer. Heartbeats must request
 //! grants that cover the delay of the fence in use, so a change of fence is also a change of timing.
+//!
+//! These methods belong to `Pace` (`timing.rs`), which has the `fence` in use; its `follow_timing` gives the leases the
+//! timing for that fence. `HostFacts::fence_failure` is the host's last report of why the packet fence is not effective, and
+//! `Settings::wants_packet_fence` says whether this node is to use that fence at all.
+//!
+//! `node/inputs.rs` calls `follow_packet_fence`, and `node/settle.rs` calls `update_address_keeping`.
 
 use standin_base::time::Duration;
 use standin_leases::Plant;
@@ -31,6 +37,8 @@ impl Pace {
         peers: &Peers,
         quorum: &mut Quorum,
     ) -> Changed {
+        // With the planted bug, which the simulator must find, the short grants of the packet fence stay although it has
+        // failed.
         if !settings.wants_packet_fence() || settings.plants.has(Plant::FailedFenceIsTrusted) {
             return Changed::NOTHING;
         }
@@ -58,6 +66,7 @@ impl Pace {
         let is_fenced = self.fence == Fence::Packets && host.fence_failure.is_none();
         let may_serve_again = !is_stopping && !quorum.membership.is_removed();
 
+        // Zero switches the keeping off.
         let span = if is_fenced && may_serve_again { KEEP_FOR } else { Duration::ZERO };
         quorum.leases.keep_addresses(span, &mut quorum.effects);
     }

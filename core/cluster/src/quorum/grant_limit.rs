@@ -8,6 +8,14 @@
 //!   silence covers. A higher limit is stored before it is used, and a lower one only once the longer grants have expired.
 //! - The *allowance* is what the kernel fence and many addresses add to grants. It is stored with the limit, but grants do not
 //!   wait for that: there is no shorter timing to fall back on, so a full disk would be an outage.
+//!
+//! A limit is a failover time, as in the option `timing`. Its *extension* is the same thing in the unit that the leases need:
+//! by how much its grants exceed `LONGEST`, the usual longest grant. The allowance comes on top of that.
+//! `FAILOVER_WITHIN_LONGEST` is the longest failover time that needs no extension.
+//!
+//! `Pace` (`timing.rs`) owns the `GrantLimit`. It calls `configure` and then `poll`, and `written` when the host has finished
+//! the job. `Advertised` (`transport/heartbeat.rs`) is what heartbeats carry: peers may use timings up to `offered`, and must
+//! allow for running grants up to `granted`.
 
 use alloc::vec::Vec;
 
@@ -55,6 +63,9 @@ pub(super) struct StoredLimit {
 }
 
 /// This node's limit and allowance, and the state of their storage.
+///
+/// `active` follows `wanted`, and `stored_allowance` follows `allowance`. Each falls when a write starts, and rises only when
+/// one has succeeded.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct GrantLimit {
@@ -101,7 +112,7 @@ impl GrantLimit {
         Duration(self.stored_allowance.0.saturating_sub(self.allowance.0))
     }
 
-    /// Whether there is no long timing to agree on, and nothing to store.
+    /// Whether there is no long timing to agree on, and nothing to store. `allowance` is the one that the leases need now.
     pub(super) fn is_idle(&self, allowance: Duration) -> bool {
         let has_long_timing = self.wanted > Duration::ZERO || self.active > Duration::ZERO;
         !has_long_timing && allowance == self.stored_allowance && self.retry_at.is_none()
@@ -109,6 +120,7 @@ impl GrantLimit {
 
     /// What this node's heartbeats report about its limit.
     pub(super) fn advertised(&self) -> Advertised {
+        // A limit that is about to fall is no longer offered, so that the peers stop requesting such grants.
         Advertised { offered: self.wanted.min(self.active), granted: self.active }
     }
 

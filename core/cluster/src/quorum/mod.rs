@@ -16,6 +16,14 @@
 //! | `fence` | chooses what silences the addresses when a lease ends |
 //! | `other_clusters` | tells whether a node with another list competes for this node's addresses |
 //! | `stalls`, `disk_stalls` | measure delays of this process and of its disk, for the operator |
+//!
+//! The callers are in `node/`. `receiving.rs` passes messages in, and `settle.rs` polls and calls `log_changes`. Most methods
+//! only append to `effects`, which `sending.rs` takes and carries out before the input ends.
+//!
+//! `Context` has the time, logs notices and starts jobs. `Changed` tells the caller which reports are outdated. `Peers` is
+//! what this node has heard from the others. The *file* is this node's configuration, whose `nodes` may differ from the list
+//! in use. A *pair* is two voters of which either is a quorum; *beacons*, sent on the links of the addresses, show that a
+//! node is serving.
 
 mod admission;
 pub(crate) mod disk_stalls;
@@ -64,7 +72,7 @@ pub(crate) struct Joining<'a> {
     pub(crate) incarnation: u64,
     /// Deliberate bugs that test the simulator's checkers. Empty in production.
     pub(crate) plants: Plants,
-    /// Whether permits are required even with a planted bug.
+    /// Whether permits are required even with a planted bug. Only the simulator sets it.
     pub(crate) keeps_permits: bool,
 }
 
@@ -83,16 +91,19 @@ pub(crate) struct Quorum {
     effects: Vec<Effect>,
     list_write: WriteWatch,
     logged: Logged,
-    /// An address of this node's file that the last heartbeat under another list has named.
+    /// An address of this node's file that the last heartbeat under another list has named. Only `other_clusters.rs` uses it.
     contested: Option<IpAddr>,
+    /// The state of the permits. The methods that use it are in `admission.rs`.
     #[cfg_attr(feature = "serde", serde(default))]
     admission: Admission,
 }
 
-/// The state of the leases as it was last logged.
+/// The state of the leases as it was last logged. It serves more than the log: `leader` and `has_unbroken_lease` answer from
+/// it, so they are only as recent as the last `log_changes`.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Logged {
+    /// The end of this node's lease. `end_lease` in `admission.rs` lowers it if the fence has closed earlier.
     lease_end: Option<Instant>,
     /// When this node last noticed that it had lost its lease.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -134,15 +145,18 @@ impl Quorum {
         let mut membership = Membership::new(own, &file.nodes, stored);
         membership.set_new_cluster(file.new_cluster);
         membership.set_founders(founders);
+        // Without beacons, a node with a stored pair cannot see that a larger cluster has replaced the pair and is serving.
         if !file.beacons {
             membership.require_contact();
         }
 
         let mut leases = membership.start_leases(now, timing, incarnation, plants)?;
+        // In a pair, an assigned address then waits until `beacons/partner.rs` admits it.
         leases.require_admission();
 
         // Production always requires permits. The simulator switches them off for most planted bugs, which they would hide.
         let has_no_plants = plants == Plants::default();
+        // These two make the leader assign addresses at random, in order to test the permits themselves.
         let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
         if has_no_plants || tests_permits || keeps_permits {
             leases.require_permits();
@@ -183,7 +197,8 @@ impl Quorum {
         }
 
         self.membership.set_configured(cx.now, &file.nodes);
-        // A removed node sends no heartbeats, so nobody would wait for the rest of its demotion.
+        // A peer that still runs the commands that follow a release (its demotion) stays in the list. A removed node sends
+        // no heartbeats, so nobody would wait for the rest of them.
         self.membership.set_retained(peers.demoting());
         self.membership.set_new_cluster(file.new_cluster);
         if file.beacons {
@@ -203,6 +218,7 @@ impl Quorum {
     /// What this node's heartbeats report to the membership of the others.
     pub(crate) fn advertisement(&self, now: Instant) -> Advertisement {
         let mut advertisement = self.membership.advertisement();
+        // This node has a lease but is still in its start-up silence, which the membership cannot know.
         advertisement.silent = self.leases.lease_end().is_some() && !self.leases.is_active(now);
         advertisement
     }
@@ -239,6 +255,8 @@ impl Quorum {
     }
 
     /// Leaves all addresses to another node for a moment. The caller repeats this for as long as that node may serve.
+    ///
+    /// To stand back, to wait and to defer (`defers_to_foreign_list`) all mean this one state of the leases.
     pub(crate) fn stand_back(&mut self, cx: &mut Context<'_>, node: IpAddr) {
         let was_waiting = self.leases.defers_to_foreign_list(cx.now);
         self.leases.stand_back(cx.now, &mut self.effects);
@@ -379,6 +397,8 @@ impl Quorum {
     }
 
     /// Takes back the emptied vector to save an allocation, once all effects have been carried out.
+    ///
+    /// It also forgets what the grants among those effects had to refuse, so it must not be called before they are sent.
     pub(crate) fn recycle_effects(&mut self, emptied: Vec<Effect>) {
         self.effects = emptied;
         self.forget_refusals();
@@ -408,7 +428,7 @@ impl Quorum {
         match result {
             Ok(()) => self.membership.stored(cx.now, name, &mut self.leases, &mut self.effects),
             Err(error) => {
-                // Only the first of several failures in a row is logged.
+                // Only the first of several failures in a row is logged: `store_failed` sets the flag afterwards.
                 if !self.membership.advertisement().storage_failed {
                     cx.notice(Notice::NodesNotStored { error });
                 }

@@ -3,6 +3,13 @@
 //! Nodes with different node lists share no majority, so permits do not keep them apart. Instead, a node stays silent while
 //! it hears that one with another list is serving. That must not happen for a cluster with entirely different addresses, so
 //! the caller ignores the messages that this file finds unrelated.
+//!
+//! The caller is `node/receiving.rs`, which passes the other messages on to `Quorum::foreign_message`.
+//! `Message::ServedElsewhere` is the warning that nodes with another list are serving; `by_sender` says that its sender is
+//! one of them, and does not merely pass it on. `node/sending.rs` appends `served_field` to this node's own warnings.
+//!
+//! A heartbeat's `Lists` have the sender's assigned addresses in `holds`, and a rank other than `Rank::None` for each address
+//! that it offers. The *file* is this node's configuration. A list is *committed* once a cluster has agreed on it.
 
 use core::net::{IpAddr, Ipv6Addr};
 
@@ -18,6 +25,8 @@ use crate::settings::Settings;
 impl Quorum {
     /// Whether a message under another node list may be about an address of this node's file. `fields` is what follows it in
     /// its datagram.
+    ///
+    /// For a heartbeat with lists it also sets `Quorum::contested`, which `served_field` puts into the reply.
     pub(crate) fn concerns_own_addresses(
         &mut self,
         message: &Message,
@@ -37,6 +46,7 @@ impl Quorum {
                 // A sender that serves and names no address may be a rival.
                 None => by_sender,
             };
+            // With the planted bug, which the simulator must find, every cluster counts as a rival.
             return is_rival || settings.plants.has(Plant::UnrelatedClusterSilences);
         }
 
@@ -55,6 +65,8 @@ impl Quorum {
     }
 
     /// The field after [`Message::ServedElsewhere`]: an address of this cluster, if possible one that the receiver wants.
+    ///
+    /// It is encoded as an IPv6 address, with IPv4 mapped into that, and is all zeros if the file has no address.
     pub(crate) fn served_field(&self, file: &Config) -> [u8; 16] {
         match self.contested.or_else(|| own_addresses(file).next()) {
             Some(IpAddr::V4(address)) => address.to_ipv6_mapped().octets(),

@@ -31,6 +31,17 @@
 //!
 //! `tests/proof/permits.py` proves this, with the same names, and `changes.py` beside it proves that it holds while the
 //! voters change. `docs/no-split-brain.md` explains the rule and the proofs.
+//!
+//! # What this relies on
+//!
+//! The only caller is `admission.rs`, which passes in each heartbeat and grant, and acts on the results. Nothing here sends a
+//! message or touches an address. Nodes are identified by their own IP addresses.
+//!
+//! - `is_same_daemon` compares two incarnations. A daemon's first is the time of day in microseconds, so close ones belong to
+//!   one process.
+//! - `with_drift` adds the margin for clock drift, and `EXTERNAL_GRANT` is the longest grant that the leases give.
+//! - The *start-up silence* is the time after a start in which a voter grants nothing. A *death notice* comes from the
+//!   *guard*, a separate process that outlives its daemon.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -148,6 +159,7 @@ impl Reservations {
 
         if reservation.digest != Some(heartbeat.digest) {
             reservation.addresses = intersection(&reservation.addresses, &heartbeat.named());
+            // The lists may name more than is reserved, so the next `reserve` must not take its shortcut.
             reservation.digest = None;
         }
     }
@@ -156,6 +168,7 @@ impl Reservations {
     ///
     /// The caller has granted the heartbeat, or its sender is a node [without a vote](super::admission).
     pub(super) fn reserve(&mut self, now: Instant, heartbeat: &Heartbeat<'_>) -> Addresses {
+        // This also updates `newest` and `arrived`, on which the steps below depend.
         self.release(now, heartbeat);
 
         // Usually the heartbeat names exactly what is already reserved for its sender.
@@ -284,7 +297,8 @@ pub(super) struct Permits {
     grants: SortedMap<IpAddr, Grant>,
     /// The addresses that may answer.
     open: Addresses,
-    /// Until when they may answer. The fence has one deadline for all of them.
+    /// Until when they may answer. The fence has one deadline for all of them. `open` can lower it, and `extend` raises it.
+    /// It is meaningless while nothing is open, so read it through `deadline`.
     open_until: Instant,
 }
 
@@ -381,6 +395,7 @@ impl Permits {
     /// Whether the same majority has reserved all open addresses until `wanted`. That is the usual case, and checking it
     /// does not visit each address.
     fn one_majority_covers_all(&self, wanted: Instant) -> bool {
+        // A grant for the current lists covers every open address that it does not refuse. Without lists, no grant counts.
         let lists_since = self.current_lists.map_or(u64::MAX, |lists| lists.first_heartbeat);
         let covering = self
             .grants_of_voters()

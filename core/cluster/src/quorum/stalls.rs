@@ -1,5 +1,8 @@
 //! Measures *stalls*: for how long this node was kept from running. The status compares the longest recent one with what
 //! the timing tolerates. Safety does not depend on this, since the fence closes without the daemon.
+//!
+//! `Pace` (`timing.rs`) owns the `Stalls`. `node/inputs.rs` records through `Pace::record_stall`, and `Pace::timing_status`
+//! reads the longest.
 
 use standin_base::time::{Duration, Instant};
 
@@ -17,6 +20,8 @@ pub(crate) struct Stalls {
 
 impl Stalls {
     /// Records that an input was handled `late` after a heartbeat was due.
+    ///
+    /// Only this call starts a new period, so old stalls are forgotten only while new ones, however short, are recorded.
     pub(crate) fn record(&mut self, now: Instant, late: Duration) {
         if now >= self.period_ends {
             self.longest = [Duration::ZERO, self.longest[0], self.longest[1]];

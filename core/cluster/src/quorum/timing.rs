@@ -5,6 +5,19 @@
 //! [limit](super::grant_limit) that it has stored, so that its silence after a restart outlasts them. Its heartbeats *offer*
 //! that limit, and a node requests only what the voters offer. So a change of `timing` costs no lease, in whichever order the
 //! nodes get it.
+//!
+//! Three types sound alike:
+//!
+//! - `TimingProfile` is the option `timing`: `normal`, `fast`, or a failover time.
+//! - `Timing` has the durations that follow from a profile and a fence, and is what the leases use.
+//! - `Pace` is the state here, which chooses the profile and keeps the `Timing` current. `fence.rs` adds methods to it.
+//!
+//! So do three terms of `grant_limit.rs`. The *limit* is a failover time, its *extension* is by how much its grants exceed
+//! the usual longest one, and the *allowance* is what the kernel fence and many addresses add to that. `Peer::grant_limit` is
+//! what a peer's heartbeats advertise: the limit that it has `offered`, and the one up to which it may have `granted`.
+//!
+//! The callers are in `node/`: `settle.rs` polls, `inputs.rs` reports stalls and finished writes, and `inputs.rs`,
+//! `receiving.rs` and `requests.rs` call `follow_timing` when something that it depends on may have changed.
 
 use alloc::vec::Vec;
 
@@ -36,6 +49,7 @@ pub(crate) struct Pace {
     pub(super) fence: Fence,
     /// The durations that follow from `active` and `fence`.
     timing: Timing,
+    /// The longest failover time for which this node gives grants, and its storage.
     limit: GrantLimit,
     /// The configured timing, or the longest that the other voters allow so far.
     active: TimingProfile,
@@ -49,6 +63,7 @@ pub(crate) struct Pace {
 
 impl Pace {
     pub(crate) fn new(startup: &Startup, fence: Fence) -> Self {
+        // With the planted bug, which the simulator must find, the start-up silence ignores what the last run has stored.
         let stored_limit = if startup.plants.has(Plant::LongGrantsAreForgotten) {
             StoredLimit::default()
         } else {
@@ -74,6 +89,7 @@ impl Pace {
         peers: &Peers,
         quorum: &mut Quorum,
     ) -> Changed {
+        // This comes first, because `allowed_profile` reads the limit that it configures.
         self.follow_limit(cx, settings, peers, &mut quorum.leases);
 
         let active = self.allowed_profile(settings, peers, quorum);
@@ -118,6 +134,7 @@ impl Pace {
         }
 
         let agreed = quorum.agreed_limit(self.limit.advertised().offered, peers);
+        // An offer of zero still allows every timing that needs no limit.
         TimingProfile::Failover(agreed.max(FAILOVER_WITHIN_LONGEST))
     }
 
@@ -177,6 +194,8 @@ impl Pace {
     }
 
     /// Whether this node is in a pair, and has not heard its partner for a lease. Both may be serving then.
+    ///
+    /// A *pair* is two voters of which either is a quorum.
     pub(crate) fn is_apart(&self, cx: &Context<'_>, quorum: &Quorum) -> bool {
         if quorum.mode() != Mode::Pair {
             return false;
@@ -244,6 +263,7 @@ impl Quorum {
         offers.push(own_offer);
 
         offers.sort_unstable();
+        // This is the lowest among the highest offers that make a quorum.
         let offered_by_majority = offers.into_iter().nth_back(self.leases.quorum() - 1).unwrap_or_default();
         lowest_running.min(offered_by_majority)
     }

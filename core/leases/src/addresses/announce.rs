@@ -2,11 +2,14 @@
 //!
 //! A holder announces an address in *rounds*, numbered from 0, for as long as it holds it. The first rounds follow each other
 //! quickly, and the later ones ever more slowly.
+//!
+//! This file keeps no state. The callers count the rounds and send the packets: `addresses/announcement_queue.rs` in
+//! `core/cluster`, which varies these intervals further, and `public_addresses/gratuitous_arp.rs` in `core/ctdb`.
 
 use standin_base::time::Duration;
 
-/// Intervals between the first rounds: at once, then after 50 ms, 200 ms, 1 s and 3 s. The address has just moved, and a
-/// late packet of its previous holder may still turn caches back.
+/// The intervals between the first five rounds, which thus leave 0 ms, 50 ms, 200 ms, 1 s and 3 s after the start. The
+/// address has just moved, and a late packet of its previous holder may still turn caches back.
 const EARLY_INTERVALS: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(150),
@@ -38,6 +41,7 @@ pub fn interval(round: usize, scheduled: usize) -> Duration {
 
 /// Whether round `round` belongs to the first seconds after a move, in which old connections are reset too.
 pub const fn is_early(round: usize) -> bool {
+    // Four intervals separate five rounds, hence `<=`.
     round <= EARLY_INTERVALS.len()
 }
 

@@ -5,6 +5,10 @@
 //!
 //! A full queue drops announcements too, so a dropped one is repeated, and the address is withheld only after a second in which
 //! none has left. While one address is withheld, a single drop suffices for another.
+//!
+//! The state is the field `dropped` of `Reconciler` (`reconcile.rs`), which lowers the ranks, and includes this deadline and
+//! revision in its own. The machines call `record` and `poll` directly, and send the repetitions: see
+//! `addresses/local/announcing.rs` in `core/cluster` and `machine/who_serves/majority.rs` in `core/ctdb`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -45,12 +49,14 @@ struct Drops {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DroppedAnnouncements {
+    /// Entries stay until a reset, so that an address that fails again is withheld for longer.
     drops: BTreeMap<IpAddr, Drops>,
     /// The announcements to repeat, ordered by when they are due.
     repeats: BTreeSet<(Instant, IpAddr)>,
     /// Until when each address is withheld.
     withheld: BTreeMap<IpAddr, Instant>,
-    /// No address is offered again before this.
+    /// No address is offered again before this. It may be too early, because a further drop extends a period without moving
+    /// it.
     withheld_due: Option<Instant>,
     /// See [`Self::revision`].
     revision: u64,
@@ -63,6 +69,7 @@ impl DroppedAnnouncements {
         let drops = self.drops.entry(address).or_insert(first_drop);
 
         // The host reports only drops. So a gap means that the repetition has left, and this drop begins a new series.
+        // The factor of two allows for a repetition that is handled late.
         if now.since(drops.last) > REPEAT.times(2) {
             drops.first = now;
         }
@@ -78,6 +85,7 @@ impl DroppedAnnouncements {
 
         // Each further drop restarts the period.
         if was_withheld || is_newly_withheld {
+            // The count includes the present time, and the first time is not doubled.
             let doublings = (drops.withheld - 1).min(DOUBLINGS_MAX);
             let until = now + WITHHELD.times(1 << doublings);
             self.withheld.insert(address, until);

@@ -2,6 +2,10 @@
 //!
 //! *Failback* moves a served address to a node that has become available. It interrupts clients, so afterwards it happens only if
 //! it is configured. Without the exception for the start-up, the nodes that happen to start first would keep all addresses.
+//!
+//! Each machine keeps one `Failback` with its placement: `placement/assignment.rs` in `core/cluster`, and
+//! `machine/who_serves` in `core/ctdb`. Until `has_started`, it sets `Policy::failback` whatever the configuration says. The
+//! nodes report `has_started` to each other, so one that restarts does not begin a second start-up.
 
 use standin_base::time::{Duration, Instant};
 
@@ -32,6 +36,8 @@ impl Failback {
     }
 
     /// Ends the start-up when it is due. Every node calls this while it has a lease, because any may lead next.
+    ///
+    /// `all_arrived` is the caller's judgement, from the nodes' reports, that no node is still to come.
     pub fn poll_startup(&mut self, now: Instant, all_arrived: bool) {
         let ends = self.startup_ends.get_or_insert(now + STARTUP_MAX);
         if all_arrived {

@@ -11,6 +11,13 @@
 //! - *Complete*: the address has *settled*, which means that its holder has not changed for a while. The result is a [`Move`].
 //!
 //! An address that returns to the node that released it has had an outage, which is recorded like a move.
+//!
+//! The callers are `history/` in `core/cluster` and `moves/` in `core/ctdb`. They implement `Evidence`, through which this
+//! file reads their state. From `reason.rs` come `Obstacle` (what keeps a node from serving) and `Reason` (the explanation of
+//! a whole move). A `Member` is a node's number.
+//!
+//! A *group* is a set of addresses that stay on one node. A *claim* asks a cloud provider to route an address to its holder.
+//! A *repair* puts an address right on the same host; the machine reports it with `History::push`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -112,7 +119,15 @@ pub struct Move {
     pub stage: MoveStage,
 }
 
-/// A move that is not complete yet.
+/// A move that is not complete yet. It has no destination: that is the address's entry in `History::holders` when it ends.
+///
+/// Three parts of it change independently:
+///
+/// - The cause. With no `obstacle` and not `unhindered`, it is undecided. After `Evidence::report_delay`,
+///   `adopt_late_obstacle` sets one of the two. `refine` may replace a vague obstacle, and `History::backdate` any.
+/// - `released` is set once, by `confirm_release`. It matters only if the address returns to `from`.
+/// - `stage` is `Final` until the move is parked, and `Resolved` from then on. `Provisional` is only in the copy that
+///   `History::park` records, and `History::finish` turns `Resolved` into `Withdrawn` if nothing was interrupted.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Pending {
@@ -210,6 +225,7 @@ impl Pending {
         }
     }
 
+    /// Sets `culprit` to match the present `obstacle`, so it must be called after that is set.
     fn find_culprit(&mut self, address: IpAddr, evidence: &dyn Evidence) {
         self.culprit = match self.from {
             Some(from) if self.obstacle.is_some() => evidence.culprit(from, address),
@@ -264,7 +280,7 @@ const fn explains(later: &Obstacle, earlier: &Obstacle) -> bool {
 pub struct History {
     /// The last observed holder of each address.
     holders: AddressMap<Option<Member>>,
-    /// Addresses whose holder is known only from an earlier run.
+    /// Addresses whose holder is known only from an earlier run. `resume` fills this, and `observe` removes each.
     stale: BTreeSet<IpAddr>,
     /// Moves that wait for their address to settle.
     pending: AddressMap<Pending>,
@@ -343,6 +359,7 @@ impl History {
 
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
         let mut new = Pending::new(now, from, obstacle);
+        // If this node is the new holder, it has taken part in the move, and knows its reason.
         new.unobserved = was_stale && !is_local;
         new.find_culprit(address, evidence);
 
@@ -370,6 +387,8 @@ impl History {
 
     /// Forgets that an address was found on a node just after this node's start, and returns whether it was. Nothing showed
     /// then how old that report was, so the address may have left long ago.
+    ///
+    /// The move stays pending, with the address on no node.
     pub fn retract(
         &mut self,
         now: Instant,
@@ -381,6 +400,7 @@ impl History {
         }
         let Some(pending) = self.pending.get_mut(&address) else { return false };
 
+        // The first sighting since the start contradicts the stored holder, and is too recent to have been confirmed.
         let is_doubtful = pending.unobserved
             && pending.from != Some(node)
             && now.since(pending.changed) < evidence.report_delay();
@@ -431,6 +451,7 @@ impl History {
         {
             pending.began = pending.began.min(since);
             pending.obstacle = Some(cause.clone());
+            // The new cause is the node's own, not that of another address of the group.
             pending.culprit = None;
         }
     }
@@ -457,7 +478,7 @@ impl History {
         self.eligible = self.eligible.iter().map(|(node, since)| (new_number(*node), *since)).collect();
     }
 
-    /// The beginning of the oldest incomplete move whose address is on no node.
+    /// The beginning of the oldest incomplete move whose address is on no node, as far as this node knows.
     pub fn unserved_since(&self) -> Option<Instant> {
         let incomplete = self.pending.iter().chain(&self.parked);
         let unserved = incomplete.filter(|(address, _)| self.holder(**address).is_none());
@@ -505,6 +526,7 @@ impl History {
             let holder = self.holder(address);
             // The operator's command and the obstacle may both be reported later than the move.
             pending.manual = self.account_for_manual_move(address, holder, evidence).or(pending.manual);
+            // These come before `finish` and `park`, which use the cause that they find.
             pending.adopt_late_obstacle(now, address, evidence);
             pending.refine(address, evidence);
 
@@ -513,6 +535,7 @@ impl History {
                 return true;
             }
 
+            // Either way the move leaves `pending`, hence the `false` below.
             if holder.is_none() && !sees_all {
                 self.park(now, address, pending, evidence);
             } else {
@@ -582,7 +605,8 @@ impl History {
         self.reason(now, address, &pending, to, evidence)
     }
 
-    /// Returns `holder` if an operator has moved the address there, but only once for each command.
+    /// Returns `holder` if an operator has moved the address there, and marks that command as used in `accounted`. A second
+    /// call for the same command returns `None`, so callers keep the result in `Pending::manual`.
     fn account_for_manual_move(
         &mut self,
         address: IpAddr,
@@ -641,6 +665,7 @@ impl History {
     /// Such a reload interrupts nothing.
     fn is_new_claim(&self, address: IpAddr, began: Instant, evidence: &dyn Evidence) -> bool {
         let Some(reloaded) = self.reloaded else { return false };
+        // `since` is zero for a later instant, so this is the distance in either direction.
         let time_between = reloaded.since(began).max(began.since(reloaded));
         time_between < SETTLED && evidence.may_be_claimed(address)
     }

@@ -5,6 +5,10 @@
 //!
 //! The machine compares this copy with its assignment to find out what it has to add or remove. One address can be in several
 //! *places*: on several interfaces, and with IPv4 also on one interface with several prefix lengths.
+//!
+//! `Fact` and `Placed` (an address with its interface and prefix length) are from `standin_base::host`. The copy is fed by
+//! `addresses/local.rs` in `core/cluster` and by `machine/kernel_events.rs` in `core/ctdb`. The CTDB machine also applies
+//! facts of its own when it has added or removed an address, so the host's report may then be a repetition.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -26,6 +30,7 @@ pub struct Kernel {
     blind: bool,
 }
 
+/// What is known of one interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Interface {
@@ -164,6 +169,8 @@ impl Kernel {
     }
 
     /// A filter that quickly rules out most of the addresses that the kernel does not [hold](Self::holds).
+    ///
+    /// It is a snapshot, and does not follow later facts.
     pub fn rough(&self) -> Rough {
         Rough(self.addresses.keys().fold(0, |bits, address| bits | bit(*address)))
     }
@@ -218,7 +225,7 @@ impl Rough {
     }
 }
 
-/// An address's bit in [`Rough`]. Adjacent addresses get different bits.
+/// An address's bit in [`Rough`]: its value modulo the 64 bits of the filter. Adjacent addresses get different bits.
 const fn bit(address: IpAddr) -> u64 {
     let low = match address {
         IpAddr::V4(address) => address.to_bits() % 64,

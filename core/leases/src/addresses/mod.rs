@@ -14,6 +14,10 @@
 //! | [`announce`] | when an address is announced to its neighbours |
 //! | `dropped` | what follows if the host's own kernel drops those announcements |
 //! | [`history`] | which address moved where, and for which [`reason`] |
+//!
+//! A *machine* is the state machine of one daemon: that of `core/cluster` or of `core/ctdb`. It owns the values defined here
+//! and calls them; they do no I/O. The *leader* is the elected node that gives each node its *assignment*, the addresses that
+//! it may hold.
 
 pub mod announce;
 pub(crate) mod dropped;

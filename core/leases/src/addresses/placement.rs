@@ -8,6 +8,17 @@
 //! 1. For each address, only the nodes with a lease and the highest [rank](crate::ranks) compete. They are said to *offer* it.
 //! 2. Manual moves, preferences and groups *pin* an address to one of those nodes.
 //! 3. All other addresses are [spread](super::spread) over the nodes that offer them.
+//!
+//! The input is each node's `Report`, from its heartbeats. `leased` says whether the node has a lease, and `lists()` (see
+//! `lists.rs`) has:
+//!
+//! - `holds`: the addresses that are assigned to it;
+//! - `offers`: those for which it has `Rank::Full`; `with_rank` returns the lists of the lower ranks;
+//! - `wants`: those that an operator has moved to it.
+//!
+//! The callers build a `Policy` for each placement: `placement/rules.rs` in `core/cluster`, and
+//! `machine/who_serves/placement.rs` in `core/ctdb`. A `Member` is a node's number, and also its column on the `Board`, the
+//! table that the spreading algorithms rearrange.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -75,6 +86,7 @@ impl Policy<'_> {
     /// The node that should hold each address, among those that have reported. Addresses that none can serve are absent.
     pub fn place(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
         let mut reports = reports.to_vec();
+        // This comes first, and works on a copy: all later steps read only `offers`.
         let offered_count = promote_best_ranks(&mut reports);
         let pinned = self.pinned(&reports);
 
@@ -129,6 +141,7 @@ impl Policy<'_> {
         }
 
         match self.algorithm {
+            // The empty lists are CTDB's configured home nodes and its forced receivers, which only its takeover runs use.
             Algorithm::Deterministic => deterministic::run(board, &[]),
             // CTDB's algorithm of this name would never come to rest: where offers differ it may undo its last result, and every
             // move causes another placement.
@@ -152,6 +165,7 @@ impl Policy<'_> {
                 member == target && report.leased && report.lists().offers.contains(address)
             });
             if can_serve {
+                // An entry that exists already is that of the address's group, which must stay together.
                 pinned.entry(*address).or_insert(*target);
             }
         }
@@ -202,6 +216,7 @@ impl Policy<'_> {
             .flat_map(|preference| &preference.nodes)
             .filter_map(|node| (self.number_of)(*node))
             .find(|member| candidates.contains(*member));
+        // Without failback a served group stays where it is, and the preference only places one that no candidate holds.
         let chosen = if self.failback { preferred.or(holder) } else { holder.or(preferred) };
 
         // Spreading would split a group of several addresses, so such a group is pinned even if it has no reason to go anywhere.
@@ -267,6 +282,7 @@ fn all_offers(reports: &[(Member, Report)]) -> Addresses {
 /// then need to look only at `offers`. Returns how many addresses are offered afterwards.
 fn promote_best_ranks(reports: &mut [(Member, Report)]) -> usize {
     let mut offered = all_offers(reports);
+    // Highest first, so that an address that one rank has promoted is not promoted for a lower one.
     for rank in [Rank::LastResort, Rank::Impaired, Rank::CutOff, Rank::Useless] {
         // These are the addresses for which this rank is the highest.
         let promoted: Addresses = reports
@@ -286,6 +302,7 @@ fn promote_best_ranks(reports: &mut [(Member, Report)]) -> usize {
             {
                 let own = lists.with_rank(rank).iter().copied().filter(|address| promoted.contains(address));
                 let own: Addresses = own.collect();
+                // The lists are shared with the caller's reports, so this copies them.
                 Arc::make_mut(lists).set_rank(Rank::Full, &own);
             }
         }

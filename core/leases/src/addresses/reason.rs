@@ -2,6 +2,13 @@
 //!
 //! The [history](super::history) gives each move a [`Reason`]. If the holder could no longer serve the address, that reason names
 //! the [`Obstacle`]. Reasons only explain a move afterwards; they do not cause one.
+//!
+//! The machines find the obstacles, in their implementations of `history::Evidence`. `label` is the value in a metric, which
+//! users' queries depend on, and `describe` is the text for people.
+//!
+//! A `Member` is a node's number. A *claim* asks a cloud provider to route an address to its holder. A *group* is a set of
+//! addresses that stay on one node. A *lease* lets a node serve at all, and a *permit* is a majority's reservation of one
+//! address for it.
 
 use alloc::format;
 use alloc::string::String;
@@ -146,7 +153,7 @@ impl Reason {
         }
     }
 
-    /// The node that the reason names, if any.
+    /// The node that the reason names, if any, for `History::renumber`. Nodes inside an `Obstacle` are not included.
     pub(crate) const fn node_mut(&mut self) -> Option<&mut Member> {
         if let Self::Ineligible(node, _)
         | Self::Failback(node)

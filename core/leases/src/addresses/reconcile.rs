@@ -12,6 +12,14 @@
 //! script in CTDB mode, is a *refusal*. The host then *withholds* the address: it lowers its [rank](crate::ranks) for it, so that
 //! the leader chooses a better host if there is one. If the address stays here, the host retries it. Both periods, the *back-off*,
 //! double with each failure.
+//!
+//! Withholding only changes what this host reports to the leader; it neither removes the address nor prevents a retry. The
+//! ranks used here are, highest first: `Full`, `LastResort` (a script has failed), `Impaired` (the kernel has refused the
+//! address, or drops its announcements) and `Useless` (refused, and the next regular attempt is not due).
+//!
+//! The callers are `addresses/local.rs` in `core/cluster`, and `majority.rs` and `on_this_host.rs` in `machine/who_serves` of
+//! `core/ctdb`. They pass `offers` to the leases, and read the places of an address (`Placed`: an address on an interface)
+//! from `kernel.rs`. They also feed and poll `dropped` themselves.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -37,6 +45,10 @@ const TURN_AFTER: Duration = RETRY.times(1 << DOUBLINGS_MAX);
 const QUICK_RETRY: Duration = Duration::from_millis(10);
 
 /// An address that this host could not serve.
+///
+/// A failure that counts starts up to three periods, which `poll_refusals` ends one by one: `retry_at` (no attempt before
+/// it), `useless_until` (the lowest rank; it ends with the regular retry) and `withheld_until` (a lowered rank; ten times as
+/// long). `retry_soon` shortens only the first, `give_turns` ends only the last, and `end_backoffs` ends all three.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Refusal {
@@ -142,7 +154,7 @@ pub struct Reconciler {
     in_flight: BTreeMap<IpAddr, u32>,
     /// A refusal is kept after its back-off, until the address is accepted, so that the next one lasts longer.
     refusals: BTreeMap<IpAddr, Refusal>,
-    /// The earliest time at which a refusal is due.
+    /// No refusal is due before this. It may be too early, since only `poll_refusals` computes it from all refusals.
     refusal_due: Option<Instant>,
     /// Addresses that could not be removed, and when that is retried.
     stuck: BTreeMap<IpAddr, Instant>,
@@ -193,6 +205,7 @@ impl Reconciler {
     /// When [`poll`](Self::poll) or `DroppedAnnouncements::poll` has work.
     #[inline]
     pub fn next_deadline(&self) -> Option<Instant> {
+        // This is only a shortcut for the usual case.
         if self.stuck.is_empty() && self.refusal_due.is_none() {
             return self.dropped.next_deadline();
         }
@@ -277,6 +290,7 @@ impl Reconciler {
             self.in_flight.remove(&address);
         }
 
+        // `Unchanged` means that the kernel was in the wanted state already.
         let succeeded = matches!(result, Ok(()) | Err(AddressError::Unchanged));
         if adding {
             let by_script = false;
@@ -306,7 +320,8 @@ impl Reconciler {
         self.refusals.get(&address).filter(|refusal| refusal.is_withheld())
     }
 
-    /// Records that the kernel, or a script, has accepted an address. That ends only a refusal by the same one of the two.
+    /// Records that a script (if `by_script`) or else the kernel has accepted an address. That ends only a refusal by the
+    /// same one of the two.
     pub fn accept(&mut self, address: IpAddr, by_script: bool) {
         if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
             self.refusals.remove(&address);
@@ -314,7 +329,7 @@ impl Reconciler {
         }
     }
 
-    /// Records that the kernel, or a script, has refused an address.
+    /// Records that a script (if `by_script`) or else the kernel has refused an address.
     pub fn refuse(&mut self, now: Instant, address: IpAddr, by_script: bool) {
         let refusal = match self.refusals.get(&address) {
             // An attempt that was brought forward has failed, so the retry returns to its regular time.
@@ -336,14 +351,15 @@ impl Reconciler {
     /// Brings the retry of a refused address forward to within a second, however often it has failed.
     pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
         if let Some(refusal) = self.refusals.get_mut(&address) {
+            // The regular time is saved before it is overwritten: `refuse` returns to it if the early attempt fails.
             refusal.counts_from = refusal.retry_at;
             refusal.retry_at = refusal.retry_at.min(now + RETRY);
             self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry_at));
         }
     }
 
-    /// Gives this host another *turn* at each address that its kernel has refused: it stops withholding the address 16 s after the
-    /// last failure. While an address `must_wait`, and for `delay` after that, its back-off goes on.
+    /// Gives this host another *turn* at each address that its kernel has refused: it stops withholding the address `TURN_AFTER`
+    /// after the last failure. While an address `must_wait`, and for `delay` after that, its back-off goes on.
     ///
     /// Only an attempt shows whether the fault is repaired, and it interrupts the present holder. A healthy holder should be left
     /// alone for minutes, but an impaired one would keep some clients waiting for as long. Ten calls a second suffice.
@@ -384,6 +400,7 @@ impl Reconciler {
     fn rank(&self, address: IpAddr) -> Rank {
         match self.withholding_refusal(address) {
             Some(refusal) if refusal.useless_until.is_some() => Rank::Useless,
+            // This precedes a script's refusal, because `Impaired` is the lower rank.
             _ if self.dropped.withholds(address) => Rank::Impaired,
             Some(refusal) if refusal.by_script => Rank::LastResort,
             Some(_) => Rank::Impaired,

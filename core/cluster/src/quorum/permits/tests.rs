@@ -1,6 +1,10 @@
 //! Single cases of the rule for permits: what a voter's [`Reservations`] refuse, and what a holder's [`Permits`] allow.
 //!
 //! Nodes and addresses are both given as numbers for [`host`]. Nodes are below 10, and virtual IPs from 100 on.
+//!
+//! `permits.rs` states the rule. `reserve` returns the addresses that the voter refuses, and `granted` takes them as its last
+//! argument. A heartbeat *names* its lists `holds` (assigned) and `leaving` (not removed yet). An address is *open* while it
+//! may answer. `random_steps.rs` shares the helpers of this file.
 
 mod random_steps;
 
@@ -48,6 +52,7 @@ fn addresses(numbers: &[u8]) -> Addresses {
     numbers.iter().copied().map(host).collect()
 }
 
+/// An instant, given in milliseconds.
 const fn at(millis: u64) -> Instant {
     Instant(millis * 1_000)
 }
@@ -94,7 +99,7 @@ fn omits(number: u64) -> Sent {
     Sent::new(1, number, &[], &[])
 }
 
-/// An incarnation so far from the first that it belongs to another daemon.
+/// An incarnation so far from the first that it belongs to another daemon: `is_same_daemon` allows less than 1,000.
 const RESTARTED: u64 = 5_000;
 
 #[test]
@@ -159,6 +164,8 @@ fn a_death_notice_ends_only_the_reservation_of_its_daemon() {
 }
 
 /// Node 0 names addresses 100 and 101 at `number` times 100 ms. Three voters grant that, and the third refuses `refused`.
+///
+/// With five voters those three are a bare majority, so one refusal denies the permit. A permit ends 400 ms after the round.
 fn heartbeat_round(holder: &mut Permits, number: u64, refused: &[u8]) {
     holder.send(at(number * 100), &Sent::new(0, number, &[100, 101], &[]).heartbeat(), FENCE);
     holder.granted(host(0), number, Addresses::new());
@@ -176,6 +183,7 @@ fn no_address_of_a_group_opens_while_one_is_refused() {
     heartbeat_round(&mut holder, 1, &[101]);
 
     assert!(!holder.open(at(100), &[host(100), host(101)]));
+    // `NEVER` means that nothing is open.
     assert_eq!(holder.deadline(), Instant::NEVER);
 }
 
@@ -245,6 +253,7 @@ fn a_reservation_ends_with_the_longest_grant_whatever_was_requested() {
     let endless = Sent { length: Duration(u64::MAX), ..holds(1) };
     let voter = voter_after(&[(0, &endless)]);
 
+    // The longest grant is `EXTERNAL_GRANT`, 30 s, and the margin for drift adds about 3 %.
     assert!(is_reserved(&voter, at(30_000)));
     assert!(!is_reserved(&voter, at(31_000)));
 }

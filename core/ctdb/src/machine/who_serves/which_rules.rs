@@ -6,8 +6,21 @@
 //! A node that supports leases sends an [`Announcement`] to each node as soon as they are connected, and again when its
 //! content changes. Other nodes ignore that message, and are recognised by their silence.
 //!
-//! [`Daemon::goes_by_ctdb`] switches between the rules. CTDB's rules do not prevent split brain, so a node that has a lease
+//! [`Daemon::update_rules`] switches between the rules. CTDB's rules do not prevent split brain, so a node that has a lease
 //! never falls back to them merely because it has lost contact with others.
+//!
+//! A *takeover run* is CTDB's way to move addresses. A `Pnn` is a node's number, and a `Member` is the same number in the
+//! lease protocol. An announcement here has nothing to do with ARP.
+//!
+//! `Daemon` has the state of this file in `rules` and `lease_words`. These files drive it:
+//!
+//! - `majority.rs` runs the lease protocol, under either rules. It calls `update_rules`, reports heartbeats, and keeps
+//!   `leader`, `is_held` and `serves` of `Lease` current.
+//! - `node_liveness.rs` and `packets.rs`, one directory up, report connections and incoming announcements.
+//! - `limits.rs` withdraws from leases if the cluster is too large for them, and `early_startup.rs` asks what the peers use.
+//!
+//! Of `Daemon`, this file uses `tell` (sends a message), `changed` (a takeover run is needed), `prompt` (the recovery
+//! daemon's next round need not wait) and `keepalive.has_heard` (something has arrived from a node since the last tick).
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
@@ -167,6 +180,9 @@ impl Announcement {
 }
 
 /// What this node knows about another node's support for leases.
+///
+/// *Lacking* leases is about what a node can do, and `by_ctdb` about what it does now: a node that supports leases follows
+/// CTDB's rules in a mixed cluster. `forget_announcement` resets what belongs to one connection; the other fields outlast it.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Peer {
@@ -183,10 +199,10 @@ struct Peer {
     /// When its last heartbeat arrived, unless it followed CTDB's rules then.
     #[cfg_attr(feature = "serde", serde(default))]
     requested_lease: Option<Instant>,
-    /// How many of its heartbeats have arrived.
+    /// How many of its heartbeats have arrived. Only `inspection.rs` reads it.
     #[cfg_attr(feature = "serde", serde(default))]
     heartbeats: u64,
-    /// The last report of its addresses that this node has processed.
+    /// The last report of its addresses that this node has processed. `reports.rs` sets it.
     #[cfg_attr(feature = "serde", serde(default))]
     noted: Option<ReportVersion>,
     /// It lacked leases when it was last connected. This outlasts the connection.
@@ -230,6 +246,7 @@ impl Peer {
         if self.connected_since.is_some() {
             self.announcement.is_some_and(|announcement| !announcement.mixed)
         } else {
+            // A disconnected node that last followed CTDB's rules may still serve addresses without a lease.
             !self.by_ctdb
         }
     }
@@ -278,6 +295,7 @@ impl LeaseWords {
     fn is_mixed(&self, now: Instant, voters: &[Member], has_lease: bool) -> bool {
         // It takes a majority, which a node that has merely lost contact never hears.
         let others = self.among(voters).filter(|(_, peer)| peer.calls_for_ctdb(has_lease)).count();
+        // This node counts itself if it knows of a voter that lacks leases.
         let own_vote = usize::from(self.first_lacking(voters).is_some());
         let has_majority = others + own_vote > voters.len() / 2;
 
@@ -340,7 +358,7 @@ impl Daemon {
         self.rules.timing().is_some()
     }
 
-    /// Sends this node's announcement to a node that has just connected.
+    /// Records that a node has just connected, which starts its `SAID_WITHIN`, and sends it this node's announcement.
     pub(in super::super) fn send_announcement(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
         if self.knows_leases() {
             self.lease_words.peers.entry(to).or_default().connected_since = Some(now);
@@ -374,6 +392,7 @@ impl Daemon {
         let announcement = Announcement::from_flags(flags);
         let sender = self.lease_words.peers.entry(from).or_default();
         sender.announcement = Some(announcement);
+        // If the sender has withdrawn, `detect_nodes_without_leases` sets this again before the rules are next chosen.
         sender.lacks_leases = false;
         sender.by_ctdb = announcement.by_ctdb;
 
@@ -420,6 +439,8 @@ impl Daemon {
     ///
     /// It switches to CTDB's rules if the cluster is [mixed](LeaseWords::is_mixed) or too small. It switches to leases once
     /// they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that no address is moving.
+    ///
+    /// `voters` includes this node. The call also broadcasts this node's announcement if that is due.
     pub(in super::super) fn update_rules(
         &mut self,
         now: Instant,

@@ -2,6 +2,10 @@
 //!
 //! A node is identified by its number, and an address by its *index* in CTDB's order, in which the highest address comes first.
 //! A *taker* of an address is a node that may be given it: the node offers it, and takeover is enabled.
+//!
+//! `Policy::board` (`placement.rs`) and `ipalloc` in `core/ctdb` fill a board with `new`, `claim` and `offer`. One of the
+//! algorithms in this directory then changes its holders, and `into_holders` returns the result. That is only a plan: no
+//! address moves here. Node numbers must be below the count given to `new`.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -23,7 +27,7 @@ pub struct Board {
     offers: Vec<bool>,
     /// Whether any node may be given an address that it does not hold.
     takeover: bool,
-    /// The index of the address that was last claimed or offered.
+    /// The index of the address that was last claimed or offered. It only speeds up `find_next`.
     last_found: usize,
 }
 
@@ -75,8 +79,10 @@ impl Board {
         self.keys.binary_search_by_key(&Reverse(key(address)), |&key| Reverse(key)).ok()
     }
 
-    /// Like [`find`](Self::find), but needs no search if the caller names the addresses in ascending order.
+    /// Like [`find`](Self::find), but remembers the result, and so needs no search if the caller names the addresses in
+    /// ascending order.
     fn find_next(&mut self, address: IpAddr) -> Option<usize> {
+        // The keys descend, so the next higher address has the previous index.
         let index = match self.last_found.checked_sub(1) {
             Some(next_higher) if self.keys[next_higher] == key(address) => next_higher,
             _ => self.find(address)?,
@@ -138,6 +144,8 @@ impl Board {
     }
 
     /// Takes each address from its holder if that does not offer it.
+    ///
+    /// This ignores `takeover`: without it a node gets no address, but keeps those that it offers.
     pub(crate) fn unassign_unsuitable(&mut self) {
         for index in 0..self.address_count() {
             if self.holders[index].is_some_and(|holder| !self.is_offered_by(holder, index)) {

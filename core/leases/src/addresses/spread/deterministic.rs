@@ -1,6 +1,11 @@
 //! CTDB's deterministic algorithm: each address goes to its *home* node, wherever it was before.
 //!
 //! The homes are dealt out to the nodes in turn, in the board's order of addresses, unless one is configured.
+//!
+//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
+//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
+//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. The callers are `placement.rs`,
+//! which configures no homes, and `ipalloc` in `core/ctdb`.
 
 use core::net::IpAddr;
 

@@ -1,6 +1,11 @@
 //! Spreads addresses so that each node holds as many as any other that could serve them, give or take one.
 //!
 //! This is none of CTDB's algorithms, whose time grows with the square of the number of addresses.
+//!
+//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
+//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
+//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. The callers are
+//! `Policy::spread` in `placement.rs`, and `ipalloc::allocate_evenly` in `core/ctdb`.
 
 use super::board::Board;
 
@@ -31,5 +36,6 @@ pub fn run(board: &mut Board, no_failback: bool) {
 fn should_move(board: &Board, index: usize) -> bool {
     let Some(holder) = board.holder(index) else { return false };
     let lowest_load = board.takers(index).map(|node| board.load(node)).min();
+    // With a difference of one, a move would only swap the two loads, and `run` would never end.
     lowest_load.is_some_and(|lowest_load| board.load(holder) > lowest_load + 1)
 }

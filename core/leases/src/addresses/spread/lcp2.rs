@@ -11,6 +11,11 @@
 //! phase remembers what it need not examine again. Like CTDB's, all sums are 32-bit numbers that wrap, so adding and subtracting
 //! terms keeps them exact. Imbalances do wrap in practice. Costs wrap only beyond `UNWRAPPED_MAX` addresses; up to there the second
 //! phase is certain to end, because each move lowers the sum of all costs.
+//!
+//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
+//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
+//! it, and `keys` has the addresses as numbers. The callers are `placement.rs` and `ipalloc` in `core/ctdb`; only the latter
+//! has `forced` nodes.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -25,6 +30,7 @@ const UNWRAPPED_MAX: usize = (u32::MAX / (127 * 127)) as usize;
 /// none, and to the `forced` ones.
 pub fn run(board: &mut Board, forced: &[usize], no_failback: bool) {
     board.unassign_unsuitable();
+    // The receivers are chosen before the first phase, which may give addresses to the nodes that have none.
     let receivers: Vec<usize> =
         (0..board.node_count()).filter(|node| board.load(*node) == 0 || forced.contains(node)).collect();
 
@@ -163,7 +169,8 @@ impl MoveSearch {
         }
     }
 
-    /// The best move of the most imbalanced node that has any.
+    /// The best move of the most imbalanced node that has any. It notes each node that it has searched, so the caller must
+    /// make the returned move and `record` it.
     fn next_move(&mut self, board: &Board, costs: &Costs, receivers: &[usize]) -> Option<Move> {
         self.sources.sort_unstable_by_key(|&node| (Reverse(costs.imbalances[node]), node));
         for &from in &self.sources {
@@ -302,6 +309,7 @@ impl Costs {
 fn similarity(first: u128, second: u128) -> u32 {
     let difference = first ^ second;
     let mut common_bits = 0;
+    // The upper three words of an IPv4 address are zero, so two such addresses always share at least 96 bits.
     for shift in [96, 64, 32, 0] {
         let word = (difference >> shift) as u32;
         common_bits += word.leading_zeros();

@@ -2,6 +2,10 @@
 //!
 //! [`deterministic`], [`nondeterministic`] and [`lcp2`] must give the same result as CTDB's, address for address, so even the way in
 //! which they break ties is fixed. [`even_numbers`] is ours, for leases and thousands of addresses.
+//!
+//! There are two callers: `placement.rs` in the parent directory for leases, and `ipalloc` in `core/ctdb` for CTDB's takeover
+//! runs. Each fills a board, calls one module's `run`, and reads the holders back. With leases, `NonDeterministic` runs
+//! `even_numbers`, and so does every algorithm if there are very many addresses.
 
 mod board;
 pub mod deterministic;

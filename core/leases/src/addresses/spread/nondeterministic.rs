@@ -1,6 +1,11 @@
 //! CTDB's non-deterministic algorithm: a served address stays where it is, as long as the nodes hold about equally many.
 //!
 //! It uses no randomness. The name means that the result depends on where the addresses were before.
+//!
+//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
+//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
+//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. Only CTDB's takeover runs use
+//! this (`ipalloc` in `core/ctdb`); leases use `even_numbers` instead.
 
 use super::board::Board;
 

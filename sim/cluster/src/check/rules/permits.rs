@@ -7,6 +7,14 @@
 //! 3. The node has *acquired* it once a heartbeat has it in `holds`, but not in `coming`.
 //!
 //! Enough voters must have done step 2 before step 3. Whether their grants arrived, and when they expire, is not checked.
+//!
+//! The simulator calls `Rule::sent` for each lease message, with a `Sent`: its sender (`host`), receiver (`to`), decoded
+//! `envelope`, raw `bytes`, and the sender's state afterwards (`daemon`). In most runs with a planted bug it does not: see
+//! `is_read` in `observe/wire.rs`. `looked` reports how often the rule had something to judge.
+//!
+//! In a heartbeat's `Lists`, `holds` is the sender's assignment, `coming` the part that it has not added yet, and `leaving`
+//! what it has yet to remove. A heartbeat may omit the lists, but always has their digest. The rule itself is in
+//! `core/cluster/src/quorum/permits.rs`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -25,7 +33,7 @@ use crate::check::{Rule, Verdict};
 
 /// The length of a grant's datagram up to the optional list of refused addresses.
 const GRANT_LENGTH: usize = 68;
-/// The bytes that precede that list.
+/// The bytes that precede that list. They must equal `REFUSED_MAGIC` in `core/cluster/src/transport/datagram.rs`.
 const REFUSED_MARKER: &[u8] = b"RFSD";
 
 /// The rule's state.
@@ -42,6 +50,7 @@ pub(super) struct Permits {
 #[derive(Default)]
 struct Node {
     incarnation: u64,
+    /// The digest of the node list, which `Envelope::voters` carries.
     list_name: u64,
     /// The digest of the address lists of its last heartbeat.
     digest: u64,
@@ -69,6 +78,7 @@ impl Rule for Permits {
         if let Message::Grant { number, incarnation, .. } = *message {
             self.grant_sent(sent, incarnation, number);
         } else if let Message::Heartbeat { number, ref report, .. } = *message {
+            // A daemon that uses another address than its host's own is a clone of another node.
             self.has_seen_clone |= sent.daemon.address() != seen.layout.address(sent.host);
             self.heartbeat_sent(sent, number, report)?;
         }

@@ -5,6 +5,12 @@
 //! sole voter serves without permits and then gets more voters.
 //!
 //! Chances are in millionths.
+//!
+//! From `tests.rs` come `Sent` (a heartbeat that owns its lists), `LONGEST` (the longest length that one requests), `FENCE`
+//! (how late a fence may close), `at` (milliseconds as an instant) and `host` (a number as an IP address). `Node` stands in
+//! for `admission.rs` and the leases. `permits.rs` defines the terms.
+//!
+//! Each node's instants are on its own clock; only `World::time` is true time, in microseconds.
 
 use standin_base::rng::Rng;
 
@@ -151,6 +157,7 @@ impl Node {
         }
         self.last.number += 1;
         self.last.leaving_is_open = rng.chance(300_000);
+        // A short request after a long one must not shorten a reservation.
         self.last.length = if rng.chance(300_000) { FENCE.times(3) } else { LONGEST };
     }
 
@@ -231,6 +238,7 @@ impl Node {
         let notice = Message::DeathNotice { node: old.last.node, incarnation: old.last.incarnation };
 
         self.leftovers = old.leftovers;
+        // The jump makes `is_same_daemon` see another daemon.
         self.last = Sent { incarnation: old.last.incarnation + 1_000_000, number: 0, ..old.last };
         self.silent_until = now + with_drift(LONGEST);
 
@@ -257,6 +265,7 @@ impl Node {
     fn is_settled(&self, now: Instant, changes: Changes) -> bool {
         self.active_since.is_some_and(|since| match changes {
             Changes::Never => false,
+            // By then every permit that rests on the previous list has ended.
             Changes::AfterTheWait => now >= since + with_drift(LONGEST),
             Changes::AtOnce => true,
         })
@@ -320,6 +329,7 @@ impl World {
 
         // At least one host has no vote.
         let hosts = if is_fixed { voters + 1 } else { 5 };
+        // Clocks are off by up to 1 %, which is what `with_drift` allows for.
         let nodes =
             (0..hosts).map(|node| Node::new(node, rng.between(99, 101), first_list.clone())).collect();
 
