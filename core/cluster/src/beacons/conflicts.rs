@@ -11,6 +11,11 @@
 //!
 //! Both hosts apply the same order, so the one that ranks higher keeps serving. This file only repairs a split brain;
 //! [`rivals`](super::rivals) prevents it.
+//!
+//! Each `Link` owns one `Conflicts`. `receiving.rs` calls `hear` and `record_release`, and has `rivals` bar what this node
+//! yields. `link.rs` sends the echoes, and `mod.rs` expires conflicts. A `Sender` (`frame.rs`) is how a beacon describes its
+//! node: `founded` dates its cluster, `generation` counts forced quorums, and `daemon` tells clones with one node address
+//! apart.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -125,6 +130,7 @@ impl Conflicts {
             return false;
         }
 
+        // The daemons decide between clones, which have the same node address.
         let loses_ties = (own.address, own.daemon) > (other.address, other.daemon);
         let ages_differ = other_age.0.abs_diff(own_age.0) > AGE_MARGIN.0;
         let is_junior = if ages_differ { own_age < other_age } else { loses_ties };

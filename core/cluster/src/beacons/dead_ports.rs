@@ -12,6 +12,18 @@
 //!
 //! If no next hop answers there either, the node is *cut off*, and lowers its own rank for the link's addresses. No node demotes
 //! another. A rank only influences where addresses are placed, so a wrong verdict can cause a move, but not split brain.
+//!
+//! `node/settle.rs` calls `poll_ports`, and `mod.rs` passes the heartbeats' field in and out. The results are `is_suspect`,
+//! which makes `missed_peers.rs` ask for probes of the gateway, and `is_cut_off`, which `probing.rs` turns into a verdict.
+//!
+//! This file extends `Link` and `Contact`. `link.rs` sends the regular ping (`pinged`) and records replies (`replied`). It
+//! also resets `missed_pings` and sets `has_returned`, on a reply or a change of the carrier. `missed_pings` is 0 while a
+//! peer replies, counts up during a burst, and stays at `BURST` while the peer is lost. `rechecks` counts a further burst
+//! down without ending the loss.
+//!
+//! `Link::gateway` has the results of the probes: `is_missing` means that no next hop answers, or that there is none. A
+//! *heartbeat path* is a route between two node addresses. A `Plant` is a bug that a test switches on; in production
+//! `plants.has(..)` is false.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -144,6 +156,7 @@ impl DeadPorts {
         let pinged = link.pinged.unwrap_or(now);
         let misses_per_ping = if parts.settings.plants.has(Plant::OneLostBeaconBlames) { BURST } else { 1 };
 
+        // This node itself is on its side.
         let mut side = 1;
         for (node, peer) in parts.peers.iter() {
             if !is_running(peer, now) {
@@ -160,6 +173,8 @@ impl DeadPorts {
             }
             let can_be_lost = report.is_some_and(|report| contact.was_reached() || report.is_inherited);
 
+            // The first case that applies decides: reached, never expected, reply not due yet, need not be here, in a burst,
+            // or lost and being rechecked.
             if path_works == Some(true) || contact.replied >= Some(pinged) {
                 contact.has_returned |= contact.is_lost();
                 contact.missed_pings = 0;
@@ -358,6 +373,7 @@ impl Beacons {
         for (index, &side) in sides.iter().enumerate() {
             let link = &*links[index];
             let is_alone = side == 1 && link.lost().next().is_some();
+            // The other interface is needed only to begin a verdict, not to uphold it.
             let is_isolated =
                 is_alone && (link.is_cut_off || has_better_port(link, &links, &sides, parts.local));
             ports.judge(now, links[index], side, is_isolated, parts);
@@ -389,6 +405,7 @@ fn repeat_bursts_for_returned_peers(links: &mut [&mut Link]) {
     for node in returned {
         for link in links.iter_mut().filter(|link| !link.is_cut_off) {
             if let Some(contact) = link.contacts.get_mut(&node) {
+                // One miss ends the loss, and makes `ping_overdue` begin a burst at once.
                 contact.missed_pings = contact.missed_pings.min(1);
             }
         }

@@ -4,6 +4,11 @@
 //! delays its [promotion](crate::hooks::promotions) until that has ended, so that the service does not have two primaries.
 //!
 //! Heartbeats report demotions by address. Beacons have only one flag for them, which therefore counts for all addresses.
+//!
+//! A *pair* is a cluster of two voters, and `Partner` owns this state. `node/settle.rs` reports this node's demotions,
+//! `Partner::hear_beacon` passes the partner's flag in, and `node/promoting.rs` asks `yet_to_demote`. A *grant* is the
+//! longest time for which a node may serve without renewing its lease. The demotion of a host by its gateway (`probing.rs`)
+//! is unrelated.
 
 use core::net::IpAddr;
 
@@ -54,7 +59,7 @@ impl Beacons {
         // While heartbeats arrive, they say which addresses are concerned, and a dead partner demotes nothing.
         let relies_on_beacons = !peer.up && !peer.is_dead();
         let is_demoting = relies_on_beacons && now < partner.demotions.partner_until;
-        // A partner that still holds the address has not even begun its demotion.
+        // A conflict means that both nodes hold the address, so the partner has not even begun its demotion.
         let still_holds = partner.rule.has_conflict(address);
         (is_demoting || still_holds).then_some(peer.member)
     }

@@ -5,6 +5,11 @@
 //!
 //! That node can also make a later list by itself, which restores the pair when its partner adopts it. The voters that lose
 //! their votes by that may still have leases, or even a majority, so the same applies to them.
+//!
+//! A *pair* is a cluster of two voters, either of which is a *quorum alone*: it can serve without the other. `Membership` has
+//! this node's node list. `mod.rs` calls `follow` and `follow_majority` when that changes, and `caught_up` for each
+//! heartbeat. `receiving.rs` calls `add` and `hear` for beacons. `senders.rs` and `rivals.rs` ask `contains`, and treat such
+//! a node as one of another cluster.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -56,9 +61,11 @@ impl FormerPartners {
     /// Follows the node list. Returns whether a node may just have been left behind.
     pub(super) fn follow(&mut self, now: Instant, own: IpAddr, membership: &Membership) -> bool {
         let list = membership.list();
+        // The first tests the list itself, the second whether the two-node rule applies to this node now.
         let is_pair = list.is_pair() || membership.is_pair();
         let pair = if is_pair { list.voter_addresses().collect() } else { Vec::new() };
         let mut left_behind = core::mem::replace(&mut self.pair, pair);
+        // This is also true if the last list was no pair.
         if left_behind.iter().all(|node| self.pair.contains(node)) {
             return false;
         }
@@ -112,7 +119,7 @@ impl FormerPartners {
         self.unaware.contains_key(&node)
     }
 
-    /// A beacon shows that its sender is a quorum alone, under another list.
+    /// Notes a beacon which shows that its sender is a quorum alone, under another list. Only the status depends on this.
     pub(super) fn hear(&mut self, now: Instant, node: IpAddr) {
         if let Some(unaware) = self.unaware.get_mut(&node) {
             unaware.heard_at = now;

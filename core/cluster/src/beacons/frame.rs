@@ -13,6 +13,11 @@
 //! a frame, so it also limits the number of addresses.
 //!
 //! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it.
+//!
+//! `mod.rs` builds the header and calls `pack`, `link.rs` calls `encode`, and `receiving.rs` calls `decode`. The lists of
+//! addresses are encoded as in heartbeats, by `standin_leases::lists`. A *grant* is the longest time for which a node may
+//! serve without renewing its lease. `Duration` and `Instant` count microseconds. A frame states its grant in those, but ages
+//! and clock readings in milliseconds.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};
@@ -28,13 +33,13 @@ use crate::reachability::gateway_reports;
 
 /// The most addresses in one frame, which bounds the work that it causes.
 const ADDRESSES_MAX: usize = 1_024;
-/// The size of the header and the trailer, without echoes.
+/// The size of the header (54) and the trailer (17), without echoes.
 const HEADER_BYTES: usize = 54 + 17;
 /// The most echoes in one frame.
 pub(super) const ECHOES_MAX: usize = 3;
 /// The size of an [`Echo`].
 const ECHO_BYTES: usize = 12;
-/// The room that each frame leaves for echoes and for the reports on gateways.
+/// The room that each frame leaves for echoes, and for the reports on gateways with their length byte.
 const RESERVED_BYTES: usize = ECHOES_MAX * ECHO_BYTES + 1 + gateway_reports::BYTES_MAX;
 /// The room for sections in one frame.
 const BODY_BYTES_MAX: usize = BEACON_BYTES_MAX - HEADER_BYTES - RESERVED_BYTES;
@@ -83,7 +88,8 @@ const SENDER_FLAGS: Flags = Flags::PAIRED.union(Flags::MAJORITY).union(Flags::HA
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Mark<Time> {
-    /// The sender serves the address, and has served its group since this time.
+    /// The sender serves the address, and has served its group since this time. `Instant::NEVER` is sent as an age of zero,
+    /// which states no age.
     Held(Time),
     /// The sender is in a pair, and is about to acquire the address or is still releasing it.
     Wanted,
@@ -213,6 +219,7 @@ impl Sender {
     /// How often the quorum of the node's cluster has been forced.
     pub(super) const fn generation(&self) -> u64 {
         let (term, _) = self.version;
+        // Forcing the quorum raises the high bits of the term.
         term >> GENERATION_SHIFT
     }
 
@@ -308,6 +315,7 @@ pub(super) fn pack(mut marked: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Ins
                 bytes_left -= SECTION_BYTES + bytes;
                 addresses_left -= count;
             } else {
+                // Nothing fits into the last frame, or there is none yet. The next pass fills the new one.
                 frames.push(Vec::new());
                 bytes_left = BODY_BYTES_MAX;
                 addresses_left = ADDRESSES_MAX;

@@ -6,6 +6,14 @@
 //!
 //! This [`Wait`] lasts while the default gateways on the addresses' links are silent. It ends when a gateway answers, or when the
 //! partner or a *neighbour*, which is any other host on the link, is heard. It has no time limit, since a dead port stays dead.
+//!
+//! A *pair* is a cluster of two voters, each the other's *partner*. `node/promoting.rs` begins and polls the waits, and holds
+//! the hook back. `node/reconciling.rs` reports released addresses, and `node/inputs.rs` the end of listening.
+//!
+//! This file sends no probes: `probing.rs` does, and leaves the results in each link's `gateway` (`reachability/gateway.rs`).
+//! There `is_silent` means that more than one probe in a row has failed, and `suggests_isolation` adds that the gateway is
+//! not one that only an address's `routes` name. `MEETS_WITHIN` is the time in which a host whose port works again hears its
+//! partner.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -153,6 +161,7 @@ impl Beacons {
         self.isolation.waits.retain(|wait| wait.ends.is_none_or(|end| now < end));
         let has_wait_ended = self.isolation.waits.len() < waits_before;
 
+        // This comes last, so that the host does not listen for waits that have just ended.
         self.isolation.listen(cx, parts);
         has_wait_ended
     }
@@ -165,6 +174,7 @@ impl Beacons {
         if let Some(peer) = self.partner_address().and_then(|partner| parts.peers.get(partner))
             && peer.heard.is_some()
         {
+            // `requested` is the length of the grant that the partner's heartbeats ask for.
             lease = lease.min(peer.requested);
         }
         self.partner_heard(parts).is_some_and(|heard| now.since(heard) < lease)
@@ -222,6 +232,7 @@ impl Wait {
         for link in links {
             let answer = link.gateway.answer_since(since);
             match answer {
+                // `settled` has passed already, unless the gateway was silent until just now.
                 Answer::Given { settled } => {
                     self.ends = Some(self.ends.map_or(settled, |end| end.min(settled)));
                 }

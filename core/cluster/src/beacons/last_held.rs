@@ -8,6 +8,14 @@
 //! - **This node stops.** Its partner heeds that only with a fresh echo, so a node that does not hear its partner forgets nothing.
 //! - **Its daemon dies.** The guard deletes the stored addresses if it sends a death notice. A node that does not hear its
 //!   partner leaves the guard no notice, so that its next daemon can serve again.
+//!
+//! A *pair* is a cluster of two voters. *Consent* is an *echo*: the partner's heartbeat states the number of a recent one of
+//! this node. The *guard* is the process that outlives the daemon, and its *death notice* tells the peers that the daemon has
+//! died.
+//!
+//! `TrackRecord` (`track_record.rs`) owns this state. Its `restrict` calls `follow_partner`, `follow_group`, `may_take` and
+//! `store`, in that order. `Peer` is what the partner's heartbeats have shown: `up` while they arrive, and in `lists.holds`
+//! the addresses that are assigned to it.
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
@@ -45,6 +53,7 @@ pub(super) struct LastHeld {
 }
 
 impl LastHeld {
+    /// Starts with the addresses that the previous daemon has `stored`.
     pub(super) fn new(stored: &BTreeSet<IpAddr>) -> Self {
         Self { addresses: stored.clone(), stored: stored.clone(), ..Self::default() }
     }
@@ -76,6 +85,7 @@ impl LastHeld {
     pub(super) fn follow_group(&mut self, group: &[IpAddr], peer: &Peer, leases: &Leases) {
         let is_assigned_to_partner = group.iter().any(|address| peer.lists.holds.contains(address));
         for address in group {
+            // Admitted means that the pair rule has let this node acquire the address.
             if leases.is_admitted(*address) {
                 self.addresses.insert(*address);
             } else if is_assigned_to_partner {

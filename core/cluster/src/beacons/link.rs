@@ -7,6 +7,15 @@
 //! A pair without heartbeats relies on beacons against split brain, because a node takes no address that its partner's
 //! beacons list (see [`pair_rule`](super::pair_rule)). This file's part in that is to send each
 //! [required](Occasion::is_required) round at once, whatever the limits on other rounds.
+//!
+//! `Beacons` (`mod.rs`) owns the links, gives them their frames, and polls them last with each input. `receiving.rs` calls
+//! `hear` and `hear_rival`, and sets `is_urgent` when a beacon needs an answer. Other files add methods to `Link`, and keep
+//! their state in it: `dead_ports.rs` the missed pings and its verdicts, `probing.rs` and `missed_peers.rs` the gateway's,
+//! and `probation.rs`.
+//!
+//! A *pair* is a cluster of two voters, each the other's *partner*. A *grant* is the longest time for which a node may serve
+//! without renewing its lease. A *rival* is a host that this node's leases do not bind. A `Plant` is a bug that a test
+//! switches on; in production `plants.has(..)` is false.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -100,6 +109,7 @@ impl Contact {
     /// Whether a partner's beacons go on although its heartbeats have ended.
     pub(super) fn outlasts_heartbeats(&self, now: Instant, last_heartbeat: Option<Instant>) -> bool {
         let Some(heard) = self.heard else { return false };
+        // A beacon goes with each heartbeat, so one that has arrived just after the last heartbeat shows nothing.
         let margin = Duration(self.grant.0 / 4);
         let is_after_heartbeats = last_heartbeat.is_none_or(|heartbeat| heard.since(heartbeat) > margin);
         now.since(heard) < self.grant && is_after_heartbeats
@@ -193,15 +203,19 @@ pub(super) struct Link {
     pub(super) is_suspect: bool,
     /// This node has concluded from pings that its port is dead.
     pub(super) is_cut_off: bool,
+    /// What this node's probes and its peers' reports have shown of the link's gateway.
     pub(super) gateway: Gateway,
     /// How many probes have gone unanswered, which decides which of several gateways is asked next.
     #[cfg_attr(feature = "serde", serde(default))]
     #[cfg_attr(feature = "serde", serde(alias = "unanswered"))]
     pub(super) unanswered_probes: usize,
+    /// Whether the host has had a default route on this link, and may have lost it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) default_route: DefaultRoute,
+    /// Whether the link has yet to show that it works, before this node takes addresses from a peer.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) probation: Probation,
+    /// The addresses that both this node and a rival hold.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) conflicts: Conflicts,
     /// The nodes of other clusters that list this node's addresses.
@@ -239,6 +253,7 @@ impl Link {
         }
 
         self.is_up = is_up;
+        // This makes a regular broadcast due at once.
         self.pinged = None;
         self.is_suspect = false;
         self.is_cut_off = false;
@@ -422,6 +437,7 @@ impl Link {
     ) {
         let now = cx.now;
         let is_backlog = now < self.backlog_ends;
+        // The sender may have been a rival before it joined.
         self.rivals.retain(|rival| Some(rival.mac) != mac);
 
         let contact = self.contacts.entry(received.sender.address).or_default();

@@ -2,6 +2,11 @@
 //!
 //! There is one [`LinkReport`] for each interface of a floating address. It says whether the interface seems to lead to the
 //! right network, and which nodes no longer reply to beacons there.
+//!
+//! `node/settle.rs` polls the reports, and `report/own_state.rs` sends them. They are only displayed; the reports that move
+//! addresses are in `probe_reports.rs`. The facts about interfaces come from `LocalAddresses`. Those about replies come from
+//! each link's `contacts` (`link.rs`), and a node is *lost* once a whole burst of pings has gone unanswered
+//! (`dead_ports.rs`).
 
 use alloc::vec::Vec;
 
@@ -16,6 +21,7 @@ use crate::transport::wire::LinkReport;
 /// The reports go through all configured addresses, so they are not computed anew with each input.
 const UPDATE_EVERY: Duration = Duration::from_millis(500);
 
+/// The cached reports, which are the field `reports` of `Beacons`.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct LinkReports {
@@ -47,7 +53,8 @@ impl Beacons {
         Changed::STATE.when(has_changed)
     }
 
-    /// The report on one interface. See [`LinkReport::in_network`] for that argument.
+    /// The report on one interface. `in_network` says whether one of the host's own addresses there shares a network with a
+    /// virtual IP; it is `None` if there is nothing to compare.
     fn report_on(
         &self,
         interface: InterfaceStatus,

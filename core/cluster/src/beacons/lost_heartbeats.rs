@@ -5,6 +5,10 @@
 //! and both see an ordinary cut in one direction.
 //!
 //! The sender notices the loss by the *echo*: each heartbeat states the number of the last one from the other node.
+//!
+//! `Partner` owns both states. `partner.rs` feeds `RepeatedEcho` with each heartbeat, and `pairing.rs` asks both on behalf of
+//! the node's sending and receiving. Of the pair rule's `Times`, `consent` is how long an echo counts, and `grant` is how
+//! long a node may serve without renewing its lease. The pair is *apart* once heartbeats have failed for a grant.
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::message::Message;

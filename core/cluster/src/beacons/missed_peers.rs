@@ -3,6 +3,18 @@
 //! This node *misses* a peer on a link if the peer should be there, but its replies to pings or its heartbeats fail there. That
 //! alone does not show whose port is at fault. The rule of the [gateway](crate::reachability::gateway) decides that: it counts
 //! against this node if its probes fail while a peer that it misses gets answers.
+//!
+//! `check_gateways` in `probing.rs` builds a `Neighbours` for each check, and passes it each link that has a carrier. It
+//! reads:
+//!
+//! - `Link::contacts` (`link.rs`): when each peer last replied. `dead_ports.rs` counts its `missed_pings`, calls it *lost*
+//!   after a whole burst of them, and sets `Link::is_suspect` if the losses point at this node's port.
+//! - `DeadPorts::expects`: the peer replies to pings, and should be on the link. `is_absent`: it need not be there.
+//! - `Link::heartbeat_path_works`: whether heartbeats pass on this link; `None` if they have no path here.
+//! - `Link::default_route`: whether the host may have lost a default route that it had, or has to check that.
+//! - `Link::probation`: the link has yet to show that it works.
+//!
+//! A *demotion* is the gateway rule's verdict against this node, and its *voucher* is the peer whose answers have caused it.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -75,6 +87,8 @@ impl<'a> Neighbours<'a> {
         let mut has_lost_route = has_peers && needs_route && link.gateway.lacks_default_route();
 
         let is_in_doubt = link.is_suspect || link.probation.is_running() || self.is_losing_a_peer(link);
+        // `Answer` asks whether the gateway answers. `Routes` only asks whether the host has a default route, which takes far
+        // fewer probes.
         let need = if is_in_doubt || has_lost_route || !missed.is_empty() {
             Need::Answer
         } else if has_peers && (is_unnumbered || link.default_route.needs_probe()) {
@@ -119,6 +133,7 @@ impl<'a> Neighbours<'a> {
     /// The partner is missed on each link that should carry its heartbeats, and where its beacons are overdue too.
     fn misses_overdue_partner(&self, link: &Link, node: IpAddr, peer: &Peer) -> bool {
         let carries_heartbeats = link.heartbeat_path_works(node, peer, self.parts).is_some();
+        // `is_mutual` gets a later time, so that beacons count as overdue as early as heartbeats do.
         carries_heartbeats || !link.is_mutual(self.now + lead_time(self.parts), node)
     }
 

@@ -16,6 +16,19 @@
 //! 5,000 adjacent addresses take 5 frames; if each is in another /24 they take 30, or 74 if their ages differ too. With
 //! 5,000 adjacent addresses a holder sends 5 frames a second, and 60 in a pair. Changes and answers add at most 500 a
 //! second on each link.
+//!
+//! # Terms, and state of other files
+//!
+//! - A *pair* is a cluster of two voters, either of which may serve alone. Each is the other's *partner*. They are *apart*
+//!   once heartbeats have failed for a *grant*, the longest time for which a node may serve without renewing its lease.
+//! - The *fence* silences this node's addresses when its lease ends. An *incarnation* ends with the lease.
+//! - `Leases` has the lease and the `Lists` that heartbeats report: `holds` (assigned), `coming` (assigned, but not served
+//!   yet), `leaving` (being removed), and this node's rank for each address, which is its *offer*.
+//! - `Quorum` owns the leases and the node list. `Changed` tells the node what to compute again.
+//! - A `Plant` is a bug that a test switches on. In production `plants.has(..)` is false.
+//!
+//! The callers are in `node/`: `inputs.rs`, `settle.rs`, `receiving.rs` and `sending.rs`. Most submodules add methods to
+//! `Beacons`, and share its private fields.
 
 mod conflicts;
 mod dead_ports;
@@ -83,16 +96,23 @@ use crate::settings::Settings;
 use crate::transport::peers::Peers;
 use crate::transport::{Transport, datagram};
 
-/// The other parts of the node, which beacons only read.
+/// The other parts of the node, which beacons only read. The node's macro `beacon_parts!` fills this in.
 pub(crate) struct Parts<'a> {
     pub(crate) settings: &'a Settings,
+    /// What the other nodes' heartbeats have shown.
     pub(crate) peers: &'a Peers,
     pub(crate) transport: &'a Transport,
+    /// Has chosen the `Timing` that this node uses: the lengths of its lease, grant and heartbeat interval.
     pub(crate) pace: &'a Pace,
+    /// This host's interfaces, and the virtual IPs that it may serve on them.
     pub(crate) local: &'a LocalAddresses,
+    /// Knows how far each virtual IP has been added or removed.
     pub(crate) addresses: &'a Addresses,
+    /// Knows which addresses failed weighted checks would cost a node.
     pub(crate) criteria: &'a Criteria,
+    /// The cluster is paused for maintenance.
     pub(crate) is_paused: bool,
+    /// A graceful shutdown has begun.
     pub(crate) is_stopping: bool,
     pub(crate) runs_hooks: bool,
 }
@@ -135,12 +155,17 @@ pub(crate) struct Beacons {
     failures: BTreeMap<String, String>,
     /// The other node, if this one is in a pair.
     partner: Option<Partner>,
+    /// Which addresses this node asks for, or leaves to other clusters.
     rivals: Rivals,
+    /// The peers that pings no longer reach, and the peers' reports of the same.
     ports: DeadPorts,
+    /// The schedule of the gateway probes.
     #[cfg_attr(feature = "serde", serde(default))]
     reachability: Reachability,
+    /// What the peers' status shows of this node's links.
     #[cfg_attr(feature = "serde", serde(default))]
     reports: LinkReports,
+    /// The promotions that wait because this host may be cut off.
     #[cfg_attr(feature = "serde", serde(default))]
     isolation: Isolation,
     followed: Followed,
@@ -154,6 +179,7 @@ pub(crate) struct Beacons {
     /// [`Sender::daemon`].
     #[cfg_attr(feature = "serde", serde(default))]
     daemon: u64,
+    /// The nodes that may still serve under an earlier node list.
     #[cfg_attr(feature = "serde", serde(default))]
     former: FormerPartners,
     /// What the ages in this node's beacons count from.
@@ -162,6 +188,7 @@ pub(crate) struct Beacons {
     /// The addresses whose other holder has given up, and that have not been announced since.
     #[cfg_attr(feature = "serde", serde(default))]
     regained: Vec<IpAddr>,
+    /// On which interfaces the partner's beacons have ever arrived.
     #[cfg_attr(feature = "serde", serde(default))]
     track_record: TrackRecord,
 }
@@ -170,6 +197,7 @@ impl Beacons {
     /// The beacons of the daemon that has started with this incarnation.
     pub(crate) fn new(startup: &Startup, incarnation: u64) -> Self {
         Self {
+            // On the wire, 0 means that the daemon is unknown.
             daemon: digest(format!("{} {incarnation}", startup.address).as_bytes()).max(1),
             track_record: TrackRecord::new(startup),
             ..Self::default()
@@ -200,6 +228,8 @@ impl Beacons {
         let now = cx.now;
         let leases = quorum.leases();
 
+        // The order matters: a step resets entries of `followed`, so that the later steps run again. A new partner forces
+        // `configure`, and that forces `follow_interfaces` and `follow_lists`.
         self.follow_partner(now, parts, quorum);
         let has_new_config = update(&mut self.followed.config, Some(parts.local.guarded_revision()));
         if has_new_config || self.misses_link(parts) {
@@ -266,7 +296,8 @@ impl Beacons {
         if !plants.has(Plant::RestoredPairIgnoresLeases) {
             let has_demoted_voters = self.former.follow_majority(now, quorum.membership());
             if has_demoted_voters {
-                // A demoted voter counts as a member until its heartbeats time out, and may renew its lease until then.
+                // A demoted voter counts as a member until its heartbeats time out, and may renew its lease until then. So
+                // the wait is one grant for the timeout, and one for that lease.
                 self.rivals.reopen_for(now, parts.pace.timing().grant().times(2));
             }
         }
@@ -287,6 +318,7 @@ impl Beacons {
         self.rivals.invalidate();
 
         for link in self.links.values_mut() {
+            // Forget the nodes that have left the node list.
             link.contacts.retain(|node, _| parts.peers.get(*node).is_some());
         }
     }
@@ -370,7 +402,8 @@ impl Beacons {
         self.rivals.barred().contains(&address)
     }
 
-    /// Passes the configured addresses and their interfaces on to everything that uses beacons.
+    /// Passes the configured addresses and their interfaces on to everything that uses beacons. It also makes `follow` read
+    /// the interfaces and the lists again.
     #[inline(never)]
     fn configure(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         self.request_links(cx, parts);
@@ -615,6 +648,7 @@ impl Beacons {
     /// Gives each link the frames with this node's current marks.
     #[inline(never)]
     fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) {
+        // In a pair the rule gives each group one age, and a majority states none.
         if quorum.mode() == Mode::Single {
             self.align_group_ages();
         }
@@ -633,6 +667,7 @@ impl Beacons {
         };
 
         // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
+        // `Held(Instant::NEVER)` is sent as an age of zero.
         for (mark, address) in &mut marks {
             if age_origin(*mark).is_some() && lists.coming.contains(address) {
                 *mark = Mark::Held(Instant::NEVER);
@@ -702,6 +737,7 @@ impl Beacons {
     }
 
     /// Whether a pair's other node says that it hears this one, but has yet to show that by an echo.
+    /// Meanwhile `placement/assignment.rs` hands over no address by choice.
     pub(crate) fn doubts_partner(&self, now: Instant) -> bool {
         self.partner.as_ref().and_then(|partner| partner.doubted_until).is_some_and(|until| now < until)
     }

@@ -24,6 +24,16 @@
 //! it as soon as beacons pass again.
 //!
 //! `docs/development/beacons.md` has the details. `tests/simulation/leases/pair_rule.rs` model-checks this file.
+//!
+//! # Where the rest is
+//!
+//! This file only decides. `partner.rs` feeds it with heartbeats, polls it, and has the leases acquire and release.
+//! `receiving.rs` passes the partner's beacons in, `mod.rs` passes this node's state in and sends the marks, and `probing.rs`
+//! and `track_record.rs` add their verdicts. Each `Slot` (`pair_slot.rs`) is the state of one address. A `Mark` (`frame.rs`)
+//! is what a beacon says of it, and a `Fitness` is how well a node could serve it.
+//!
+//! The *fence* silences this node's addresses when its lease ends. A *flush* has the host deliver the beacons that have
+//! already arrived. A `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -61,6 +71,7 @@ impl Times {
             grant: timing.grant(),
             notice: if has_beacons { NOTICE.min(scaled_notice) } else { Duration::ZERO },
             repeat: timing.retry.min(Timing::NORMAL.retry),
+            // The notice has to fit into the rest of the grant: see point 3 in the header.
             consent: Duration(timing.lease.0 * 4 / 5),
         }
     }
@@ -69,7 +80,7 @@ impl Times {
         self.notice > Duration::ZERO
     }
 
-    /// When a notice has to begin in order to be over by `end`.
+    /// When a notice has to begin in order to be over by `end`, with one interval between beacons to spare.
     const fn notice_start(&self, end: Instant) -> Instant {
         Instant(end.0.saturating_sub(self.notice.0 + self.repeat.0))
     }
@@ -202,7 +213,8 @@ pub struct PairRule {
     gives_notice: bool,
     /// Nothing is to be done until the lists change, or the partner falls silent.
     is_idle: bool,
-    /// When the next poll has to visit the addresses.
+    /// When the next poll has to visit the addresses. Inputs set it to `Instant::START`, which means at once. It is ignored
+    /// while `is_idle` is set, so an input that matters to an idle rule has to clear that too.
     due: Instant,
 }
 
@@ -270,7 +282,8 @@ impl PairRule {
         self.update_flags(|slot| &mut slot.is_barred, |address| barred.contains(&address));
     }
 
-    /// Follows which addresses need consent, because no notice frees them.
+    /// Follows which addresses need consent, because no notice frees them. These come from the track record, and are not the
+    /// addresses that `Rivals::withheld` keeps out of the offers.
     pub(super) fn follow_withheld(&mut self, withheld: &Addresses) {
         self.update_flags(|slot| &mut slot.is_withheld, |address| withheld.contains(&address));
     }
@@ -608,6 +621,7 @@ impl PairRule {
         self.gives_notice = false;
         self.due = Instant::NEVER;
 
+        // The groups are taken out so that `poll_group` can borrow `self`. It must not look up slots meanwhile.
         let mut groups = core::mem::take(&mut self.groups);
         for group in &mut groups {
             self.poll_group(now, group, situation, &mut steps);
@@ -636,6 +650,7 @@ impl PairRule {
             let before = (slot.mark, slot.is_free, slot.is_defended);
             let is_believed = self.believes_conflict(*address, verdict.is_apart);
             self.decide_address(now, *address, slot, &verdict, &situation.times, steps);
+            // This and the calls below read the mark that `decide_address` has just set.
             slot.follow_defence(now, is_believed);
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
 
@@ -668,6 +683,7 @@ impl PairRule {
         let has_lost_conflict = group
             .iter()
             .any(|(address, slot)| slot.has_lost_conflict() && self.believes_conflict(*address, is_apart));
+        // This node cannot make the group work, and the partner's heartbeat names it.
         let is_overtaken = now < claimed_until && slots(group).any(|slot| slot.is_retried && slot.is_held());
         let gives_way = has_lost_conflict || (is_apart && (is_overtaken || now < outranked_until));
 
@@ -736,6 +752,7 @@ impl PairRule {
         if holds && !was_held {
             steps.acquire.push(address);
         } else if was_held && !holds {
+            // The host has yet to remove the address. The next `follow` reads the real state.
             slot.still_answers = true;
             steps.release.push(address);
             if group.gives_way {
@@ -844,10 +861,12 @@ impl PairRule {
         self.slot(address)?.link.partner_keeps
     }
 
+    /// Whether some address is assigned but not acquired, as of the last poll.
     pub(super) const fn is_waiting(&self) -> bool {
         self.is_waiting
     }
 
+    /// Whether the notice for some address is running, as of the last poll.
     pub(super) const fn gives_notice(&self) -> bool {
         self.gives_notice
     }

@@ -3,6 +3,21 @@
 //! A *mark* is what a beacon says of an address: that its sender holds it, wants it, or stands by for it. A *block* is a
 //! time during which the partner may hold the address, so that no notice lets this node acquire it. Blocks are only ever
 //! extended here, never cut short.
+//!
+//! The *partner* is the other node of a cluster of two voters. The two are *apart* once heartbeats have failed for a *grant*,
+//! the longest time for which a node may serve without renewing its lease. A *notice* is the time for which beacons must want
+//! an address before this node acquires it without the partner's consent.
+//!
+//! `PairRule` owns the slots and writes most fields directly:
+//!
+//! - Its `follow` methods copy this node's state into `link` and the fields from `offer` to `is_retried`, except
+//!   `is_defended`.
+//! - Its `hear` records the partner's beacons: the blocks, `partner_held`, the standby's fields, and a new `conflict`.
+//! - Its `poll` sets `mark` and `is_free`, and then calls the three `follow_` methods here. They add to its `Steps`, the
+//!   actions that the caller has to carry out.
+//!
+//! Without consent, `mark` becomes `Wanted`, `wanted_since` is set once that beacon has left, `is_free` is set after the
+//! notice and all blocks, and `mark` becomes `Held` once the address is also assigned.
 
 use core::net::IpAddr;
 
@@ -26,7 +41,8 @@ pub(super) struct LinkState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Conflict {
-    /// When this node announces the address: just after the partner, which may have acquired it only now.
+    /// When this node announces the address: just after the partner, which may have acquired it only now. `Instant::NEVER` if
+    /// it has done so, or expects to yield.
     pub(super) announce_at: Instant,
     /// Since when both know of the conflict.
     pub(super) mutual_since: Option<Instant>,
@@ -126,7 +142,7 @@ impl Slot {
         self.conflict.is_some() || (self.lacks_carrier && self.is_held())
     }
 
-    /// The mark that goes into this node's beacons.
+    /// The mark that goes into this node's beacons. `Held(Instant::NEVER)` blocks the partner, but states no age.
     pub(super) const fn beacon_mark(&self) -> Option<Mark<Instant>> {
         if self.is_defended { Some(Mark::Held(Instant::NEVER)) } else { self.mark }
     }

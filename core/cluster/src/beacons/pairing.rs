@@ -3,6 +3,13 @@
 //! A *pair* is a cluster of two voters, and the *partner* is its other node. Either may lead itself, so an assignment alone
 //! gives a node no address: [`Beacons::poll_pair`] admits it once the partner cannot hold it. Without a partner, these calls
 //! restrict nothing.
+//!
+//! Each call forwards to the `Partner` (`partner.rs`), which owns the rule, or to the `TrackRecord` (`track_record.rs`),
+//! which knows where beacons have never passed. The callers are in `node/`: `settle.rs` polls, `receiving.rs` and
+//! `sending.rs` ask about messages, `reconciling.rs` about releases, and `inputs.rs` reports the flush.
+//!
+//! The *guard* is the process that outlives a daemon, and its *death notice* tells the peers that the daemon has died. A
+//! `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
 
 use core::net::IpAddr;
 
@@ -31,6 +38,8 @@ impl Beacons {
     }
 
     /// Whether to ignore a message, because it is from a partner whose [heartbeats are lost](super::lost_heartbeats).
+    ///
+    /// This also records the message, so it has to see the partner's heartbeats too.
     pub(crate) fn ignores(&mut self, now: Instant, from: IpAddr, message: &Message, leases: &Leases) -> bool {
         let Some(partner) = self.partner.as_mut().filter(|partner| partner.address == from) else {
             return false;
@@ -54,7 +63,8 @@ impl Beacons {
         }
     }
 
-    /// In a pair, acquires and releases addresses as the rule allows.
+    /// In a pair, acquires and releases addresses as the rule allows. The caller carries out the other steps, such as
+    /// announcements. Returns `None` outside a pair.
     pub(crate) fn poll_pair(
         &mut self,
         cx: &mut Context<'_>,
@@ -63,6 +73,7 @@ impl Beacons {
     ) -> Option<Steps> {
         let times = self.times(parts);
         let partner = self.partner.as_mut()?;
+        // Both are inputs of the rule, so they come before its poll.
         partner.rule.follow_pause(parts.is_paused);
         self.track_record.restrict(cx, &mut partner.rule, &times, parts, quorum.leases());
 
@@ -78,6 +89,7 @@ impl Beacons {
 
     /// Decides on which interfaces the partner's beacons have never passed.
     pub(crate) fn poll_track_record(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> Changed {
+        // The keys of `working` are the interfaces that have a carrier.
         self.track_record.poll(cx, parts, |name| self.followed.working.contains_key(name))
     }
 }

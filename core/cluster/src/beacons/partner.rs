@@ -9,6 +9,19 @@
 //!   IPs with this node, and counts as the partner.
 //! - A **clone** is a copy of the partner's machine. While one daemon holds addresses and another sends the heartbeats, no
 //!   echo counts.
+//!
+//! `mod.rs` creates the `Partner` and passes it heartbeats, `receiving.rs` passes it beacons, and `pairing.rs` polls it. It
+//! uses:
+//!
+//! - `Times`: the `grant` (how long a node may serve without renewing its lease), the `notice` (how long beacons must want an
+//!   address that has no consent), and `repeat`, the interval between retries.
+//! - `Leases::apart_at`: when the nodes are *apart*, so that each leads itself, unless heartbeats pass in both directions
+//!   before. `Situation::apart_at` is that time as `Partner::situation` adjusts it for the rule.
+//! - `Leases::silence_end`: the end of the start-up silence, before which this node is not active.
+//! - `Sender` (`frame.rs`): how a beacon describes its node. `founded` identifies its cluster, and `daemon` its process.
+//! - `Peer`: what the partner's heartbeats have shown, such as its address `lists` and the grant that it has `requested`.
+//!
+//! A `Plant` is a bug that a test switches on. In production `plants.has(..)` is false.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -52,6 +65,7 @@ pub(super) struct Partner {
     pub(super) rule: PairRule,
     /// The grant in the partner's last heartbeat.
     grant: Option<Duration>,
+    /// The partner's newest heartbeat, which this node echoes.
     newest: HeartbeatId,
     /// Since when this node has waited for consent without an early heartbeat; [`Instant::NEVER`] if it does not wait.
     #[cfg_attr(feature = "serde", serde(alias = "asked"))]
@@ -72,10 +86,13 @@ pub(super) struct Partner {
     /// The sender of that beacon.
     #[cfg_attr(feature = "serde", serde(default))]
     sender: Option<Sender>,
+    /// Whether either node is still taking a service out of its primary role.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) demotions: Demotions,
+    /// Notices that this node's heartbeats are lost although its shorter messages pass.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) repeated_echo: RepeatedEcho,
+    /// Notices the same of the partner's heartbeats.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) short_messages: ShortMessages,
 }
@@ -156,6 +173,7 @@ struct Holder {
 impl Identity {
     /// Notes a beacon in which `daemon` holds an address and states this `grant`.
     fn record_holder(&mut self, now: Instant, daemon: u64, grant: Duration) {
+        // The previous daemon moves to the second place, and the first is overwritten below.
         if self.holders[0].daemon != daemon {
             self.holders.swap(0, 1);
         }
@@ -201,11 +219,12 @@ impl Partner {
         }
     }
 
+    /// The digest of the two node addresses, by which beacons tell this pair from others.
     pub(super) const fn pair_digest(&self) -> u32 {
         self.identity.pair
     }
 
-    /// [`Sender::has_partner`].
+    /// Whether the partner has lately been heard as a node of this cluster. Beacons send this as [`Sender::has_partner`].
     pub(super) fn is_present(&self, now: Instant) -> bool {
         now < self.identity.present_until
     }
@@ -227,7 +246,7 @@ impl Partner {
             && (is_same_cluster || is_founding || is_twin)
     }
 
-    /// A host with the partner's node address lists one of this node's virtual IPs, so it may be a twin.
+    /// Notes that a host with the partner's node address lists one of this node's virtual IPs, so that it may be a twin.
     pub(super) const fn shares_addresses_with(&mut self, sender: &Sender) {
         self.identity.twin = sender.founded;
     }
@@ -253,6 +272,7 @@ impl Partner {
     /// The pair has ended. What only the partner's beacons have blocked stays blocked, because the partner may have stalled,
     /// and then cannot answer a request.
     pub(super) fn leave_blocks_to(&self, now: Instant, rivals: &mut Rivals) {
+        // A recent heartbeat shows what the partner holds, so nothing rests on its beacons alone.
         if self.rule.has_claims(now) {
             return;
         }
@@ -327,6 +347,7 @@ impl Partner {
             }
         } else if now < leases.apart_at() {
             // A node that does not follow the rule obeys the leader, for as long as heartbeats pass.
+            // The highest number counts as consent to every assignment.
             echo = Some((u64::MAX, now));
         }
 
@@ -389,6 +410,7 @@ impl Partner {
         let situation = self.situation(now, times, quorum.leases());
         self.follow_doubt(now, &times, quorum.leases());
 
+        // The poll overwrites this.
         let was_waiting = self.rule.is_waiting();
         let steps = self.rule.poll(now, &situation);
         if steps.flush {
@@ -404,7 +426,8 @@ impl Partner {
         steps
     }
 
-    /// Starts or ends the time of [`doubted_until`](Self::doubted_until).
+    /// Starts or ends the time of [`doubted_until`](Self::doubted_until). While it runs, placement hands over no address by
+    /// choice. It is limited to three grants, so that a partner that never echoes does not stop moves for good.
     fn follow_doubt(&mut self, now: Instant, times: &Times, leases: &Leases) {
         let is_live = leases.partner().is_some_and(|partner| leases.is_live(now, partner));
         if !is_live || self.rule.is_echoed(now, times) {
@@ -460,6 +483,7 @@ impl Partner {
     }
 
     pub(super) fn next_deadline(&self, repeat: Duration) -> Instant {
+        // The sum saturates because `asked_at` may be `Instant::NEVER`.
         let asks_again_at = Instant(self.asked_at.0.saturating_add(repeat.0));
         self.rule.next_deadline().min(asks_again_at)
     }

@@ -5,6 +5,17 @@
 //! Mostly the first reply to a ping ends the probation, if the host still has its default route.
 //!
 //! A probation only lowers this node's rank for addresses that a running peer holds, so it delays no failover.
+//!
+//! `Link::follow_carrier`, `problem_ended` and `check_gateways` (`probing.rs`) make a probation `Pending`. `node/settle.rs`
+//! polls it from there to `Until` and `Over`, and `placement/offers.rs` applies it. It reads these fields of `Link`:
+//!
+//! - `pinged` and `contacts`: when the last regular ping left, and when each peer last replied.
+//! - `gateway`: the last probe. `may_be_silent` means unanswered or not probed yet, `is_undecided` silent with probes still
+//!   to come, and `lacks_default_route` that the probe has found no route.
+//! - `default_route`: `may_be_lost` means that the host has had a default route here, and no probe has found it since a
+//!   change.
+//!
+//! `DeadPorts::expects` says whether a peer should reply to pings on a link.
 
 use core::net::IpAddr;
 
@@ -72,6 +83,7 @@ impl Link {
         let has_one_node_address = !parts.settings.config.additional_addresses.contains_key(&own);
         let carries_all_heartbeats = has_one_node_address && self.has_address(own, parts.local);
 
+        // Without an address and a route the host cannot probe, which may itself be due to a dead port.
         let is_unconfigured = self.gateway.lacks_default_route() && !parts.local.has_own_address(&self.name);
         let may_be_cut_off = self.gateway.may_be_silent() || is_unconfigured;
 

@@ -3,6 +3,13 @@
 //! A *report* says whether a node's gateway on one link answers. Reports travel in heartbeats, and in beacons while a pair has
 //! no heartbeats. In a larger cluster each node also [relays](crate::reachability::relay) the reports of others, for peers that
 //! cannot hear each other. Hosts may name their interfaces differently, so a report names its link by a [`LinkId`].
+//!
+//! `mod.rs` and `receiving.rs` pass reports in and out, and `node/sending.rs` appends the relayed ones. Each link's `gateway`
+//! (`reachability/gateway.rs`) makes this node's report and judges those of peers. `reachability/gateway_reports.rs` encodes
+//! them, as one of the *tagged fields* that follow a heartbeat.
+//!
+//! A `Finding` is `Vouches` if the gateway has answered, and `Silent` if it has not. `while_apart` is the finding from the
+//! time when the two nodes of a pair could not hear each other.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,6 +55,7 @@ impl Beacons {
         for report in gateway_reports::decode(bytes) {
             self.hear_report(now, from, &report, local);
         }
+        // A report can decide which node of a pair keeps an address that both hold.
         self.inform_pair_rule(local);
     }
 
@@ -64,6 +72,7 @@ impl Beacons {
             self.gateway_reports_received(now, from, reports, parts.local);
         }
         if let Some(peer) = parts.peers.get(from) {
+            // The relay keeps the reports, to pass them on in this node's heartbeats.
             self.reachability.relay.hear(now, peer.member, reports);
         }
 
@@ -77,6 +86,7 @@ impl Beacons {
         }
     }
 
+    /// Passes a report to the gateway rule of each interface on its link that has a carrier.
     fn hear_report(&mut self, now: Instant, from: IpAddr, report: &Report, local: &LocalAddresses) {
         for name in interfaces_on(report.link, local) {
             if let Some(link) = self.links.get_mut(name)
@@ -106,6 +116,7 @@ impl Beacons {
 /// This host's interfaces on the link that a report names.
 fn interfaces_on(id: LinkId, local: &LocalAddresses) -> &[String] {
     let Some(config) = local.configured(id.address) else { return &[] };
+    // A `LinkId` is a virtual IP and the index of one of its `links`. An address without those has only one link.
     match config.links.get(usize::from(id.position)) {
         Some(link) => &link.interfaces,
         None => &config.interfaces,

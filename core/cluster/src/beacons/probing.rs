@@ -13,6 +13,19 @@
 //!
 //! A verdict lowers this node's rank, and decides which node of a pair yields if both hold an address. It never permits a node
 //! to acquire one.
+//!
+//! `node/settle.rs` calls step 1 and reads the verdicts. `node/inputs.rs` calls steps 2 and 3 with the host's results. This
+//! file extends `Link` (`link.rs`), and relies on these of its fields:
+//!
+//! - `gateway`: the results, the peers' reports and the demotion. Its `outdate` makes the next probe due at once.
+//! - `default_route`: whether the host has had a default route here, and may have lost it.
+//! - `is_suspect` and `is_cut_off`, which `dead_ports.rs` sets: pings point at this node's port, and no next hop answers
+//!   either.
+//! - `contacts`: what has arrived from each peer. `probation`: the link has yet to show that it works (`probation.rs`).
+//!
+//! Of the results, `Reached` and `Silent` are reported to peers as findings on the gateway, and `OtherReached` and
+//! `OtherSilent` are not. `NoDefaultRoute` and `Absent` mean that nothing was sent. A `Plant` is a bug that only tests switch
+//! on.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -78,6 +91,7 @@ pub(crate) struct Reachability {
     /// The value of [`have_commands_run`](Self::have_commands_run) when the last probe began.
     #[cfg_attr(feature = "serde", serde(default))]
     had_commands_run: bool,
+    /// The reports of other nodes that this one passes on. `probe_reports.rs` fills and sends it.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) relay: Relay,
     /// The revision of the held addresses when the [probations](super::probation) were last polled.
@@ -89,6 +103,7 @@ impl Reachability {
     /// Follows the addresses that this node may serve.
     pub(crate) fn configure(&mut self, hooks: &HookConfig, served: &[&AddressConfig]) {
         self.has_commands = has_commands(hooks, served.iter().copied());
+        // The addresses may have changed, so the pair rule has to be given the states again.
         self.pair_states = None;
 
         self.floating.clear();
@@ -339,6 +354,7 @@ impl Beacons {
         })?;
 
         if question.role == Role::Configured && !link.asks_configured_gateway() {
+            // `missed_peers.rs` repeats the probe at once if that gateway begins to matter.
             link.gateway.was_spared = true;
             return Err(GatewayProbe::Absent);
         }
@@ -380,6 +396,7 @@ impl Beacons {
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
             link.unanswered_probes = link.unanswered_probes.wrapping_add(1);
         }
+        // `asked` is when the probe began. There is none if the result no longer counts, as after a repair.
         if let Some(asked) = link.gateway.probed(now, result) {
             let was_gateway_asked = matches!(result, GatewayProbe::Reached | GatewayProbe::Silent);
             let found = Found {
@@ -409,6 +426,7 @@ impl Beacons {
             link.default_route.note_absence();
         }
 
+        // A default gateway has appeared that the last probe did not find, so the link probes again at once.
         if link.default_route.is_news(routes) {
             link.default_route.doubt();
             link.gateway.outdate(now);

@@ -8,6 +8,15 @@
 //! - Another node of this cluster. The leases keep the two from sharing an address, so its beacon mainly shows that the link works.
 //!
 //! Anybody on the link can forge a beacon, so the grant that it states, for which it blocks, is limited.
+//!
+//! `node/inputs.rs` calls `Beacons::receive`. `frame.rs` decodes the beacon, `senders.rs` classifies its sender, and
+//! `link.rs` records the contact and replies to pings. Other answers leave later: setting `Link::is_urgent` makes
+//! `Beacons::send` broadcast this node's marks. Nothing is released here either: `rivals` and the pair rule decide that when
+//! they are next polled.
+//!
+//! A *grant* is the longest time for which a node may serve without renewing its lease. A *quorum alone* is a single voter or
+//! a node of a pair. `Beacons::former` lists the nodes that may have missed the end of their pair. A `Plant` is a bug that a
+//! test switches on; in production `plants.has(..)` is false.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,6 +46,8 @@ struct Received<'a> {
     /// Only the marks that concern this node.
     marks: Vec<(IpAddr, Mark<Duration>)>,
     relation: Relation,
+    /// The sender was recognised as the partner before this beacon was taken in. `relation` also counts what the beacon
+    /// itself shows, such as a twin (see `partner.rs`).
     is_partner: bool,
     /// The marks of this rival have [`Weight::Binding`].
     is_binding: bool,
@@ -124,6 +135,7 @@ impl Beacons {
         let sender = &received.from.sender;
 
         if received.relation == Relation::Rival {
+            // A rival that shares addresses gets its own copy of each broadcast, if either side can serve alone.
             if let Some(mac) = received.mac
                 && !received.marks.is_empty()
                 && (own.sender.is_quorum_alone() || sender.is_quorum_alone())
@@ -156,6 +168,7 @@ impl Beacons {
 
             let has_ended_conflict = link.conflicts.record_release(address, &received.from.sender);
             if has_ended_conflict {
+                // Clients may have gone to the other holder, so `poll_conflicts` has the address announced.
                 self.regained.push(address);
             }
         }
@@ -208,6 +221,7 @@ impl Beacons {
         let Some(link) = self.links.get_mut(received.interface) else { return };
         let now = cx.now;
         let from = &received.from;
+        // If this is a former partner, it still runs under its old list, and the status has to warn of it.
         if from.sender.is_quorum_alone() && from.sender.founded == own.founded {
             self.former.hear(now, from.sender.address);
         }
@@ -223,6 +237,8 @@ impl Beacons {
             }
 
             let Mark::Held(age) = mark else { continue };
+            // `Advisory` counts only if this cluster has not held the address lately. `Binding` also prevents a takeover, and
+            // `Prevailing` makes this node release the address.
             let mut weight = Weight::Advisory;
             if quorum.leases().serves(address) {
                 // Both hosts hold the address.

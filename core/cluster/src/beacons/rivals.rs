@@ -13,6 +13,16 @@
 //!
 //! Beacons can be forged, so a majority usually heeds them only for open addresses. An answer of a greater [`Weight`] also
 //! reopens a settled address. If two hosts already serve an address, [`conflicts`](super::conflicts) decides which one yields.
+//!
+//! `receiving.rs` passes the rivals' beacons in. `mod.rs` calls `poll`, sends `asked` in beacons, takes `withheld` out of the
+//! offers, and passes `barred` to the pair rule. This file relies on:
+//!
+//! - `Senders` (`senders.rs`): whether a holder is still a rival, and the peers and former partners.
+//! - `Sender::is_quorum_alone`: the node serves without others, as a single voter or a node of a *pair* (two voters) does.
+//! - `Leases::serves`: this node has acquired an address. A peer's `lists.holds` are only assigned to it.
+//! - `NOTICE` (`pair_rule.rs`): how long a node waits for objections to its beacons.
+//!
+//! A *grant* is the longest time for which a node may serve without renewing its lease.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -155,6 +165,7 @@ pub(super) struct Rivals {
     asks_until: Instant,
     /// Whether that wait may still be [repeated after a stall](Self::repeat_wait_after_stall).
     may_repeat: bool,
+    /// When rivals have claimed any of this node's addresses. After a long enough run, this node *knows* a rival.
     heard: Option<BeaconRun>,
     /// The earliest time for the next log entry.
     log_at: Instant,
@@ -337,6 +348,7 @@ impl Rivals {
         let cluster = OwnCluster { leases, senders, has_lease: leases.lease_end().is_some() };
         let asked_before = self.asked().count();
 
+        // Expiry comes first, because the weight of an answer can keep an address from settling.
         self.expire_answers(now, senders);
         self.settle(now, &cluster);
         if self.is_sweep_due(now) {
@@ -345,10 +357,12 @@ impl Rivals {
 
         let has_logged = cluster.has_lease && self.log_new_answers(cx);
 
+        // This may extend the wait, and it reads `withheld` as the previous poll has left it.
         self.repeat_wait_after_stall(now);
         let is_waiting = can_ask && self.is_asking(now);
         self.schedule_poll(now, is_waiting);
 
+        // `compute_withheld` reads the new `barred`.
         self.barred = self.compute_barred(leases);
         let withheld = self.compute_withheld(leases, is_waiting);
         let has_withheld_changed = withheld != self.withheld;

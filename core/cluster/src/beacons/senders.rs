@@ -7,6 +7,11 @@
 //! - A node is a *quorum alone* if it can serve without any other: a single voter, or a node of a pair (two voters).
 //! - A *clone* is another daemon with the same node address, as on a copied virtual machine.
 //! - A *former partner* was in a pair with this node, and may not know yet that the pair has ended.
+//!
+//! `receiving.rs` classifies each beacon, and `rivals.rs` classifies known holders again when it polls. A `Sender`
+//! (`frame.rs`) is how a beacon describes its node: `list_name` identifies its node list, `version` orders lists, `founded`
+//! identifies its cluster (0 until the first list is committed), and `generation` counts forced quorums. `Partner::is_sender`
+//! (`partner.rs`) recognises the other node of this pair.
 
 use super::former_partners::FormerPartners;
 use super::frame::Sender;
@@ -32,7 +37,9 @@ pub(super) struct Senders<'a> {
     pub(super) own: &'a Sender,
     /// The other node, if this one is in a pair.
     pub(super) partner: Option<&'a Partner>,
+    /// The nodes whose heartbeats have not named this node's list since a change of voters.
     pub(super) former: &'a FormerPartners,
+    /// The other listed nodes. One is `up` while its heartbeats arrive and name this node's list.
     pub(super) peers: &'a Peers,
 }
 

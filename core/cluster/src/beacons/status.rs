@@ -6,6 +6,16 @@
 //!
 //! This file only reads the state of [`Beacons`]. The rules that prevent split brain are in [`pair_rule`](super::pair_rule)
 //! and [`rivals`](super::rivals).
+//!
+//! `report/status.rs` calls `add_to_status`. The other calls come from `history/`, `report/obstacles.rs` and
+//! `node/reconciling.rs`. The state comes from:
+//!
+//! - `links` and their `contacts` (`link.rs`): what has arrived from each node. A node is *lost* once a whole burst of pings
+//!   has gone unanswered (`dead_ports.rs`). Each link's `conflicts` are the addresses that a host of another cluster holds
+//!   too.
+//! - `partner.rule`: what the partner's beacons hold. `Partner::is_replaced`: a node of another cluster has taken its place.
+//! - `rivals`: the addresses that other clusters hold. `former`: the nodes that have missed the end of their pair.
+//! - `track_record`: the interfaces on which the partner's beacons have never arrived.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -185,6 +195,7 @@ impl Beacons {
             status.warnings.push(Warning::FormerPartner { at: former_partner });
         }
 
+        // Without a lease this node cannot serve anyway, and may be joining the cluster whose holders it hears.
         if status.majority == Some(true) {
             for (holder, addresses) in self.rivals.claims_by_holder() {
                 status.warnings.push(Warning::OtherCluster { holder, addresses });
@@ -194,6 +205,7 @@ impl Beacons {
         // A node that knows of a problem with its interface reports that itself. So a silent link is worth a warning only
         // if both of its ends seem to work.
         for link in self.links.values() {
+            // `Some(true)` means a carrier and no problem.
             if self.followed.working.get(&link.name) != Some(&true) {
                 continue;
             }

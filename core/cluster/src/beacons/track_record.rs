@@ -8,6 +8,11 @@
 //!   partner's consent only as [`last_held`](super::last_held) allows.
 //!
 //! An interface without a verdict restricts nothing: a host that has never met its partner must be able to serve.
+//!
+//! `mod.rs` calls `configure`, `receiving.rs` calls `beacon_arrived`, and `pairing.rs` calls `poll` and `restrict`. The
+//! verdicts are the `Passage`s of a `BeaconRecord`, which the host stores and returns at the next start. *The file* is the
+//! configuration. *Consent* is a heartbeat of the partner that echoes a recent one of this node. A `Peer` is what the
+//! partner's heartbeats have shown, and its `details` list its interfaces.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -54,6 +59,7 @@ pub(super) struct TrackRecord {
     groups: Vec<Group>,
     /// The interfaces that leave a group unprotected.
     silent_interfaces: BTreeSet<String>,
+    /// Which groups this node may take from a silent partner, although they are unprotected.
     last_held: LastHeld,
     /// `groups`, or what `last_held` knows of the partner, has changed since the pair rule was last told what to withhold.
     has_changed: bool,
@@ -233,7 +239,8 @@ impl TrackRecord {
         self.groups = groups;
     }
 
-    /// Tells the pair rule which addresses it may acquire only with consent.
+    /// Tells the pair rule which addresses it may acquire only with consent. It also updates and stores `last_held`. To be
+    /// called before the rule's poll, which resets `PairRule::is_due`.
     pub(super) fn restrict(
         &mut self,
         cx: &mut Context<'_>,
@@ -268,6 +275,7 @@ impl TrackRecord {
         self.last_held.store(cx);
     }
 
+    /// Whether the guard, which outlives the daemon, must not report its death: see `last_held.rs`.
     pub(super) fn withholds_death_notice(&self) -> bool {
         self.last_held.withholds_death_notice()
     }

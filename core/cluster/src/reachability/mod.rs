@@ -16,8 +16,8 @@
 //! | The host reports that its `holder-endpoint` does not listen (`host_facts/endpoint.rs`) | its text | takes nothing from a peer; impaired after 5 s | the host's next report |
 //!
 //! [`gateway_choice`] says whom a probe asks, [`relay`] passes reports on, and [`withholding`] applies the verdicts to this node's
-//! offers. The beacons' links and the host's addresses hold the state of these rules. `beacons/probing.rs` feeds them with the
-//! replies to beacons, and starts the probes.
+//! offers. The beacons' links and the host's addresses hold the state of these rules. `beacons/missed_peers.rs` feeds them
+//! with the replies to beacons, and `beacons/probing.rs` runs the probes.
 
 pub(crate) mod default_route;
 pub(crate) mod family;

@@ -1,6 +1,9 @@
 //! Tables of how host 1 classifies the senders of beacons.
 //!
 //! `voter`, `paired` and `sole_voter` build a node. Functions such as `earlier` and `foreign` then change one thing about it.
+//!
+//! `senders.rs` defines the relations, and `frame.rs` the fields of a `Sender`. The numbers are arbitrary: equal `list_name`s
+//! mean the same node list, equal `founded`s the same cluster, and `version` orders the lists.
 
 use standin_base::time::Instant;
 use standin_leases::Plants;
