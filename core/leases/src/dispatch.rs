@@ -181,8 +181,11 @@ impl Leases {
     /// A daemon's first incarnation is the time of day, so this happens if the clock was set back before the start. The
     /// peer denies all heartbeats until this node has skipped beyond the incarnation that it knows.
     fn on_later_incarnation(&mut self, now: Instant, incarnation: u64, number: u64, out: &mut Vec<Effect>) {
-        // This node may have a lease all the same: in a pair, or from peers that have restarted. Outside a pair it
-        // gives that up only for a denial, because a grant may have been meant for a clone of this host.
+        // Skipping ends the lease, and this node may have one all the same: in a pair, or from peers that have restarted.
+        // - A denial is how a peer refuses a superseded incarnation, and it would go on refusing, so the node skips.
+        // - A grant for a later incarnation answers another daemon, such as a clone of this host. A lease from a majority
+        //   shows that the voters accept this daemon, so it stays. In a pair the lease is self-granted, and shows nothing.
+        // The planted bug makes every lease holder ignore the reply.
         let gives_up_lease = (number == DENIAL || self.mode() == Mode::Pair)
             && !self.plants.has(Plant::PairKeepsItsIncarnation);
         if self.lease.is_held() && !gives_up_lease {
@@ -212,6 +215,9 @@ impl Leases {
     /// The caller omits lists whose digest the voter has acknowledged. If the lists change and then change back, the
     /// voter may have replaced them in between.
     fn resend_missing_lists(&mut self, now: Instant, voter: Member) {
+        // Only with permits (`admission.rs`) is this urgent: an address waits until a majority has granted a heartbeat that
+        // names it. Otherwise the next regular heartbeat suffices. `dispatch` has just recorded the digest in the denial. If
+        // that is the current one, the voter has the lists, as when it has only answered an outdated request for a vote.
         if self.requires_permits && !self.has_answered_lists(voter) {
             self.heartbeats.send_at(now);
         }

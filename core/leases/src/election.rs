@@ -49,7 +49,8 @@ const TURN: Duration = Duration::from_millis(50);
 const PRE_VOTE_RETRY: Duration = Duration::from_millis(20);
 /// For this long without a leader, a node refuses candidates that reach fewer nodes than it does.
 const PREFER_CONNECTED: Duration = Duration::from_secs(1);
-/// For this long the last leader also refuses candidates that are connected as well as it is.
+/// For this long the last leader of a bare majority refuses candidates that are connected as well as it is. If it reaches more
+/// nodes than that, it refuses them for all of `PREFER_CONNECTED`. See `reach_required`.
 const LAST_LEADER_WAITS: Duration = Duration::from_millis(250);
 
 /// A node's role, and what it knows of the leader.
@@ -467,8 +468,9 @@ impl Leases {
         out: &mut Vec<Effect>,
     ) {
         if term <= self.term() {
-            // The zeros are `DENIAL` and `NO_INCARNATION` of `heartbeat.rs`. Such a reply grants nothing, but carries the
-            // current term, so that the candidate tries a later one.
+            // The candidate's term is outdated. No message refuses a vote, so `reply` sends a `Grant` that grants nothing: the
+            // zeros are `DENIAL` as the heartbeat's number, and `NO_INCARNATION` (`heartbeat.rs`). Every `Grant` carries its
+            // sender's term, which the candidate adopts in `dispatch.rs`, so that its next campaign is for a later one.
             self.reply(from, 0, 0, out);
             return;
         }
@@ -526,12 +528,15 @@ impl Leases {
         reached.count() as u32
     }
 
-    /// How many nodes a candidate must reach to get this node's vote.
+    /// How many nodes a candidate must reach to get this node's vote: usually as many as this node does. The caller asks only
+    /// during the first `PREFER_CONNECTED` without a leader.
     fn reach_required(&self, now: Instant) -> u32 {
         let own_reach = self.reach(now);
 
-        // No candidate counts the last leader, so that node finds them all worse connected than itself and refuses them. This
-        // gives nodes time to return after a stall. But a bare majority needs its vote, so it then asks for one node less.
+        // `reach` omits the last leader. So with all links up, that node counts one more than any other: 2 against 1 in a
+        // cluster of three. It therefore refuses all candidates, which gives nodes time to return after a stall. The others
+        // can usually elect one without it. They cannot in a *bare majority*, where it and the nodes that it reaches are exactly
+        // a quorum. There it asks for one node less after `LAST_LEADER_WAITS`, which makes the counts comparable.
         let is_last_leader = self.term().number > 0 && self.term().leader == self.me;
         let is_bare_majority = own_reach as usize + 1 == self.voters.quorum();
         let has_waited =

@@ -107,6 +107,9 @@ pub(super) struct Leader {
     /// Whether all addresses must stay where they are, because a removed voter may still hold some.
     frozen: bool,
     /// Whether a node that loses its lease may keep its addresses behind the fence, in case it gets them back.
+    ///
+    /// It is fixed at the election, and describes the cluster: true with `standin.toml` even if the leader itself keeps none,
+    /// and false in CTDB mode. If set, the leader asks for a new goal when a node returns, and records who is `resuming`.
     undoes_lapses: bool,
     /// Whether the leader has discarded `goal`, and has yet to ask the caller for another.
     goal_outdated: bool,
@@ -130,11 +133,18 @@ struct NodeRecord {
     digest: u64,
     /// Whether the node may have kept `releasing` behind its fence while it had no lease. If so, it releases those
     /// addresses only if its first assignment lacks them.
+    ///
+    /// No report says so. `Report::is_resuming` infers it: the node has a lease, has accepted no assignment and holds nothing,
+    /// but has addresses that it has not released. It is always false unless the leader `undoes_lapses`.
     resuming: bool,
 }
 
 impl NodeRecord {
-    /// Whether the node has nothing but addresses that it has kept while it had no lease.
+    /// Whether the node has nothing but addresses that it has kept while it had no lease: it is `resuming`, and no assignment
+    /// with an address is on its way to it.
+    ///
+    /// Kept addresses are silent, so they are no reason to take one from another holder (`sorted_claims`). And an empty
+    /// assignment would make the node release them, so `update_assignments` waits until the plan includes the node.
     fn only_keeps(&self) -> bool {
         self.resuming && self.may_hold.is_empty()
     }
@@ -772,8 +782,10 @@ impl Leader {
         let interval = view.timing.shortened(ASSIGNMENT_RESEND);
         let is_due = self.sent.get(&member).is_none_or(|sent_at| view.now.since(*sent_at) >= interval);
         if is_due {
-            // A node ignores an assignment that names a heartbeat from before its lease. The leader's own assignment
-            // applies immediately, so it cannot be that old.
+            // An assignment names the receiver's last heartbeat that the leader has granted. The receiver ignores it if that is
+            // from before its lease, because it may have been revoked since (`is_stale_assignment` in `holdings.rs`). The leader
+            // grants itself no heartbeats, so it uses `u64::MAX`, which always passes. That is safe, because `leading.rs`
+            // delivers its own assignment at once.
             let granted_heartbeat = if member == view.me { u64::MAX } else { view.grants.number(member) };
             let message = Message::Assignment {
                 term: self.term,

@@ -3,7 +3,8 @@
 //! Clocks and counters only ever increase, so no state would repeat, and a search of all states would never end. But a node
 //! acts only on how long ago something happened, and on which of two counters is higher. So [`Leases::normalized`] shifts all
 //! times to a fixed present and drops what can no longer have an effect, and [`Leases::renumber`] lets the checker replace
-//! the counters by small ones in the same order.
+//! the counters by small ones in the same order. Terms are the exception: the gaps between them matter too, so the checker
+//! preserves those up to `TERMS_APART` (its `normal_form.rs`).
 //!
 //! No daemon runs this code. Each part of the state has its `shift` and `renumber` at the end of its own file, where a new
 //! time or counter has to be added too.
@@ -18,7 +19,7 @@ use super::timing::with_drift;
 use super::{Leases, Member};
 
 /// The kind of a counter. A value is compared only with values of the same kind or with zero, so the values of one kind
-/// can be mapped to others as long as their order is preserved.
+/// can be mapped to others as long as their order is preserved. `Term` also needs its small gaps preserved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Count {
     /// A node's incarnations.
@@ -27,8 +28,8 @@ pub enum Count {
     Heartbeat(Member, u64),
     /// The numbers that a node gives to its assignments and expiry queries as the leader.
     Assignment(Member),
-    /// Term numbers. A node increments the last term that it knows, which may not be the latest, so small differences
-    /// must be preserved.
+    /// Term numbers. A node increments the last term that it knows, which may not be the latest. Whether the result is below,
+    /// equal to or above the latest depends on the gap between them, so small gaps must be preserved.
     Term,
 }
 
@@ -115,8 +116,8 @@ impl Leases {
         node
     }
 
-    /// Replaces every counter in this state by what `map` returns for its kind and value. `map` must preserve zero, and the
-    /// order within each kind.
+    /// Replaces every counter in this state by what `map` returns for its kind and value. `map` must preserve zero, the
+    /// order within each kind, and small gaps between terms.
     pub fn renumber(&mut self, map: &mut dyn FnMut(Count, u64) -> u64) {
         let me = self.me;
 

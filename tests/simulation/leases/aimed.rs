@@ -122,8 +122,8 @@ fn assign_before_lease(world: &mut World, seed: u64, roles: Roles) {
         cut(world, voter, LOST, Period { after: lost_at, span: 1_000 * MS });
     }
 
-    // It comes back to two voters that have missed the revocation.
-    // The seeds move that moment from 50 ms before the query to 50 ms after it.
+    // It comes back to two voters 60 ms after the query. They should have confirmed the expiry but missed the revocation, so
+    // they stop hearing the leader in between. The seeds move the start of that cut from 50 ms before the query to 49 ms after.
     let leader_unheard_at = query_at - 50 * MS + (seed % 100) * MS;
     for voter in [first, second] {
         cut(world, voter, LOST, Period { after: lost_at, span: query_at - lost_at + 60 * MS });

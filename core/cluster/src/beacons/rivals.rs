@@ -307,6 +307,8 @@ impl Rivals {
     }
 
     /// Leaves an address to the other node of a pair that has just ended, for as long as its last beacon counts.
+    ///
+    /// If the address has an answer already, that stays as it is, with its own holder, weight and expiry.
     pub(super) fn wait_for(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
         let answer = Answer {
             holder,
@@ -333,8 +335,8 @@ impl Rivals {
 
     /// Decides which addresses are open, barred and withheld. To be called when [due](Self::is_due).
     ///
-    /// Unless the caller `can_ask` by beacons, no address waits for first answers. Returns whether the asked or the withheld
-    /// addresses have changed, or a rival was logged.
+    /// Unless the caller `can_ask` by beacons, no address waits for first answers. Returns whether the withheld addresses
+    /// have changed, this call has changed the number of asked ones, or a rival was logged. The asked ones are only counted.
     #[inline(never)]
     pub(super) fn poll(
         &mut self,
@@ -385,6 +387,13 @@ impl Rivals {
     }
 
     /// Settles the open addresses that have found a holder in this cluster.
+    ///
+    /// A settled address loses its answer, and is no longer asked for or withheld, so this node can take it over at once. The
+    /// weightier the answer, the stricter the condition. A missing answer is treated as `Advisory`. From the weakest:
+    ///
+    /// - `cluster.holds`: this node serves the address, or it is assigned to a peer.
+    /// - `cluster.serves`: this node serves it, or a peer has added it to an interface.
+    /// - `cluster.leases.serves`: this node itself serves it.
     fn settle(&mut self, now: Instant, cluster: &OwnCluster<'_>) {
         let newly_settled = self.open.extract_if(.., |&address, answer| {
             match answer.map_or(Weight::Advisory, |answer| answer.weight) {
@@ -394,6 +403,7 @@ impl Rivals {
                 Weight::Advisory => cluster.holds(address),
                 // The claim must keep this node from taking over, even while a member serves the address.
                 Weight::Binding => cluster.leases.serves(address),
+                // This node has to release the address, so it must stay barred even while this node still serves it.
                 Weight::Prevailing => false,
             }
         });

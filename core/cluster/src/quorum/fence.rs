@@ -49,6 +49,8 @@ impl Pace {
         }
 
         self.fence = fence;
+        // `required` is only a field of the JSON log: neither the text nor the level depends on it. At the start, `boot.rs` sets
+        // it if the configuration names a fence. A later switch always sets it, whatever the configuration says.
         cx.notice(Notice::FenceChosen { fence, packets_failed: host.fence_failure.clone(), required: true });
         self.follow_timing(cx, settings, peers, quorum)
     }

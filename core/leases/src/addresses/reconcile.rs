@@ -349,6 +349,12 @@ impl Reconciler {
     }
 
     /// Brings the retry of a refused address forward to within a second, however often it has failed.
+    ///
+    /// `addresses/local.rs` calls this after each failed addition, because this may be the only host left for the address. The
+    /// rank stays lowered, so the leader still prefers another host. Failures before the regular retry do not count, or these
+    /// extra attempts would double the back-off every second.
+    ///
+    /// Call it only right after `refuse`, when `retry_at` is the regular time, and neither an earlier one nor `Instant::NEVER`.
     pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
         if let Some(refusal) = self.refusals.get_mut(&address) {
             // The regular time is saved before it is overwritten: `refuse` returns to it if the early attempt fails.
@@ -378,7 +384,8 @@ impl Reconciler {
         }
     }
 
-    /// Ends the back-off of the selected addresses, if the kernel has refused them. A further failure still counts as a repeated one.
+    /// Ends the back-off of the selected addresses, if the kernel has refused them. A further failure still counts as a repeated
+    /// one, unless it comes before `counts_from`, which this leaves as `retry_soon` has set it.
     pub fn end_backoffs(&mut self, now: Instant, is_selected: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
             if !refusal.by_script && refusal.is_withheld() && is_selected(*address) {

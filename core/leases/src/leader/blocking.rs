@@ -98,8 +98,10 @@ impl Leader {
         }
     }
 
-    /// Tracks how long a voter has blocked the leader, and begins or ends its exclusion. Returns whether it has been
-    /// unreachable for long enough to look for a better leader.
+    /// Tracks how long a voter has blocked the leader, and begins or ends its exclusion.
+    ///
+    /// The result is not whether the voter blocks. It is true if the voter has been unreachable for so long that `Leader::poll`
+    /// should hand over, provided that `better_leader` finds a successor. It is false for a voter that was excluded already.
     pub(super) fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> bool {
         let now = view.now;
         let is_reachable = view.reaches(voter);
@@ -126,6 +128,8 @@ impl Leader {
         }
 
         // A revoked voter that only others reach blocks nothing, but it may be the only one that can serve some address.
+        // This leader can assign it nothing, whereas a successor that reaches it could. So the leader hands over as in rule 1,
+        // but only after 1 s, since no failover is waiting. It does not exclude the voter, which has no address to give up.
         if is_expired && !is_reachable && view.better_leader(voter).is_some() {
             return blocked.keep_waiting(now) >= BLOCKED_MAX;
         }

@@ -10,7 +10,8 @@
 //! - `Shift::moment` moves a time to a fixed present. It keeps its distance from now, up to a limit in the past.
 //! - `Shift::deadline` does the same, but makes all deadlines that have passed equal.
 //! - `Shift::is_within` says whether a time is less than a span ago. It needs a time that has not been shifted yet.
-//! - `Renumber` maps a counter to a small one. It preserves zero, and the order within each kind of counter (`Count`).
+//! - `Renumber` maps a counter to a small one. It preserves zero, the order within each kind of counter (`Count`), and small
+//!   gaps between terms.
 
 use super::{ASSIGNMENT_RESEND, Leader};
 use crate::Member;

@@ -10,13 +10,17 @@
 //! | *update* | a later list of its own cluster | successive lists differ by one vote |
 //! | *follow* | the list of an active sender | that list has a majority already |
 //! | *twin* | an older cluster's list with the same voters | all majorities of those voters intersect |
-//! | *found* | the nodes of its configuration, while it is blank | so do these, if they are the current voters |
+//! | *found* | its configured nodes, while blank and not active | their majorities intersect, if no cluster has other voters |
+//!
+//! *Found* relies on the configuration, which may be wrong, so `founding.rs` decides whether the node votes under that list.
 //!
 //! Whatever no rule allows is refused, and may need a forced quorum. `docs/development/lease-protocol.md` has the whole
 //! argument, and its limits.
 //!
-//! This file only decides. `membership.rs` calls `adoption` for each committed list that arrives, and `list_of_changed_file`
-//! in each poll, and passes the result to `activate`. The rules read this state of `membership.rs` and `heartbeats.rs`:
+//! This file only decides. `membership.rs` calls `adoption` for each list that arrives with `is_committed: true`. That flag only
+//! means that the list is no proposal: a blank node sends its uncommitted list with it too, so the rules ask
+//! `NodeList::is_committed`. Each poll calls `list_of_changed_file`, unless this node leads with a lease. Both results go to
+//! `activate`. The rules read this state of `membership.rs` and `heartbeats.rs`:
 //!
 //! - `list` is the list in use, and `name` its digest. `latest()` is the same list, unless this node has been removed: then
 //!   it is the list that omits this node.

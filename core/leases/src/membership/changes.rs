@@ -206,7 +206,9 @@ impl Membership {
             }
         }
 
-        // Adding comes first. But a new node that cannot get its vote yet holds up only the last three old voters.
+        // While a new node still lacks its vote, a voter is removed only if at least three remain. The new node may never
+        // start, and two remaining voters would need each other, since the configuration does not make them a pair. With more
+        // than three, the removal need not wait. The planted bug removes voters regardless, and lets any two be a pair.
         let may_remove_voter = self.list.joining().next().is_none()
             || self.list.voters().count() > 3
             || leases.plants.has(Plant::AnyTwoVotersAreAPair);

@@ -2,7 +2,9 @@
 //!
 //! Such a node cannot tell a host that is not installed yet from one that serves out of its reach. If it voted in the
 //! second case, two clusters could serve the same addresses. So with three or more nodes it abstains until it has heard
-//! all of them, and none has a list. A single node and a pair are a quorum alone, and do not wait.
+//! all of them, and none has a list. It need not hear them if they are exactly the `founders`, which an operator's tool has
+//! found blank, or if it has already accepted a proposal for their first list. A single node and a pair are a quorum alone,
+//! and do not wait.
 //!
 //! The option `new-cluster` overrides this in either direction: see [`Membership::set_new_cluster`].
 //!
@@ -52,8 +54,11 @@ impl Membership {
     /// | value | the node |
     /// |---|---|
     /// | `Some(true)`, as after [`new`](Self::new) | founds a cluster with any majority of its configuration's nodes |
-    /// | `None` | does so only after it has heard all of them, unless they are fewer than three |
+    /// | `None` | does so only after it has heard all of them, and none has a list |
     /// | `Some(false)` | only joins a cluster that is active |
+    ///
+    /// With `None` it does not wait if the nodes are fewer than three, if they are exactly those given to `set_founders`, or if
+    /// it has accepted a proposal.
     pub const fn set_new_cluster(&mut self, option: Option<bool>) {
         self.new_cluster = option;
     }

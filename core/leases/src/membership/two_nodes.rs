@@ -21,14 +21,28 @@
 //! 3. The node that has not committed the list may learn of it when that wait is over. So it keeps its lease only as far as its
 //!    partner has granted it. Until it learns, the majority respects its beacons.
 //!
-//! That node also withdraws its revocation of the partner, which no majority has confirmed.
+//! `may_end_pair`, `allow_for_leases_of_pair` and `lease_limit` are these rules, and each has its argument. The node of rule 3
+//! also withdraws its revocation of the partner (`reinstate_partner`). If it was serving alone, it starts over instead
+//! (`was_left_behind`).
+//!
+//! # Five ways to ask about a pair
+//!
+//! - `self.is_pair`: this node is one of the two voters, and follows the rule now. This decides its quorum.
+//! - `list.is_pair()`: the list is a pair's, whoever reads it. It is also true on a new node that has no vote yet. A list of
+//!   format 1 or 2 does not state the rule, so this guesses, and `self.is_pair` also follows the configuration.
+//! - `leases.partner()`: the other voter. `Membership::constrain` passes `self.is_pair` to the leases, and a daemon with
+//!   `standin.toml` always requires admission (`admission.rs`), so there this is `Some` while `self.is_pair`.
+//! - `awaits_pair`: only two voters are left and configured, but `self.is_pair` is still false. The next list begins the rule.
+//! - `is_unstated_pair`: `self.is_pair` is true, but the list does not state the rule. The next list only records it.
 //!
 //! # Context
 //!
 //! `changes.rs` asks this file which list to propose and when to commit it. `activation.rs` applies rules 2 and 3 while it
 //! switches lists, when `self.list` is still the old list and `next` the new one. `Membership::poll` calls `poll_contact`.
 //!
-//! - `self.is_pair` is whether this node follows the rule. `NodeList::is_pair` is only what a list shows of it.
+//! - A *grant* is a voter's reply to a heartbeat: it will not declare the sender's lease expired for a while. A leader gives a
+//!   node's addresses to others after it has *revoked* that node's *incarnation*, the number that changes when a lease is lost.
+//!   In a majority, that takes a majority whose grants to the node have expired. In a pair, the node's silence suffices.
 //! - `configured` are the nodes of the configuration. `peer` is a node's recent heartbeat, and `received` has the lists of other
 //!   nodes that this one has not adopted.
 //! - *Beacons* are frames on the clients' network that show which addresses a host serves (`core/cluster/src/beacons`).
@@ -162,7 +176,11 @@ impl Membership {
             return true;
         }
 
-        // Any two sets that pass share a node, which uses only the later of their two lists.
+        // Any two sets that may commit share a node, which uses only the later of their two lists:
+        // - Two sets with both partners share those.
+        // - Two sets with all new nodes share those. There is at least one, because `next` promotes it.
+        // - A set of each kind shares a partner. That is not checked here: the caller, `has_both_majorities`, also requires
+        //   `has_quorum` of the pair, so a set with all new nodes has a partner too.
         let has_both_partners = self.list.voter_addresses().all(&counts);
         let has_all_new_nodes = self.list.joining().all(|(_, entry)| counts(entry.address));
         has_both_partners || has_all_new_nodes
@@ -183,6 +201,9 @@ impl Membership {
     }
 
     /// Rule 2: if `next` gives a pair more voters, waits out the leases that its nodes may have granted themselves.
+    ///
+    /// Expired grants prove nothing about such a lease. Every node notes the wait when it switches, since any may lead next.
+    /// The switch is no earlier than the commit, so the wait outlasts every lease that was running at the commit.
     pub(super) fn allow_for_leases_of_pair(&self, now: Instant, next: &NodeList, leases: &mut Leases) {
         // A new node is not in the pair, but uses its list and has to wait too.
         let was_pair = self.is_pair || (!self.is_blank() && self.list.is_pair());
@@ -206,13 +227,25 @@ impl Membership {
     }
 
     /// Rule 3: when this node's lease ends at the latest under `next`; `None` unless another node has ended its pair.
+    ///
+    /// A lease normally survives a switch of lists. That is unsafe for B if A has committed the list of A, B and C:
+    ///
+    /// 1. Until B learns of the list, it goes on granting itself leases. Rule 2 covers only those from before the commit, so
+    ///    A and C may revoke B while it has a later one. Only B's beacons keep them from its addresses then.
+    /// 2. Once B has switched, it is an ordinary voter, and the others rely on their grants to tell when its lease has ended.
+    ///    So B may keep only as much of its lease as a grant covers.
+    /// 3. A's grant suffices. B does not confirm its own expiry, so a majority of the three needs A, and A does not confirm
+    ///    while its grant runs. That grant outlasts a lease that counts from the sending of the granted heartbeat.
+    ///
+    /// The node that commits needs no limit: it stops granting itself leases at the commit, so rule 2 covers its last one.
     pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
         let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.version);
         if !self.grows_pair(next) || is_own_commit || leases.plants.has(Plant::LatePartnerKeepsItsLease) {
             return None;
         }
 
-        // As always, the lease counts from when this node sent the heartbeat that was granted.
+        // The leases still have the old voters, so the only other one is the partner. If it has granted no heartbeat within
+        // the length of a lease, the lease ends now.
         match leases.others().find_map(|partner| leases.last_granted_by(partner)) {
             Some(sent_at) => Some(now.max(sent_at + leases.timing.lease)),
             None => Some(now),
@@ -221,8 +254,12 @@ impl Membership {
 
     /// Withdraws this node's revocation of its partner, when it learns that others have ended the pair.
     ///
-    /// This node may have revoked the partner for its silence alone, while the partner kept its lease. Only a pair
-    /// [spares](Leases::spares_partner) such an incarnation, so the revocation must end with the pair.
+    /// This node may have revoked the partner for its silence alone, while the partner kept its lease and its clients. A pair
+    /// [spares](Leases::spares_partner) such an incarnation: it only denies its heartbeats until the two agree on a term. In a
+    /// majority this node would reply `Revoked`, and the partner would release all its addresses and end their connections.
+    ///
+    /// The withdrawal is safe, because no majority has confirmed the revocation, so nothing under the new list rests on it.
+    /// If this node leads, rule 2 has made it forget the expiry too. `activate` calls this whenever `lease_limit` applies.
     pub(super) fn reinstate_partner(&self, leases: &mut Leases) {
         for voter in self.list.voters() {
             // A revocation after a death notice stays, because that incarnation has certainly ended.
@@ -232,8 +269,20 @@ impl Membership {
         }
     }
 
-    /// Whether others have ended this node's pair while it was apart from them and had addresses. They may serve those
-    /// addresses by now, so the lease that this node has granted itself must not run on.
+    /// Whether others have ended this node's pair while it was apart from them and had addresses. If so, `activate` makes it
+    /// *start over*: it releases everything, forgets its grants and terms, and keeps a start-up silence.
+    ///
+    /// A node that has lost its partner leads itself, and assigns itself addresses of which the other side knows nothing. The
+    /// others may serve those by now, and the rules that resolve such a conflict (`pair.rs`) end with the pair. Rule 3 does
+    /// less: it applies only if `next` has more than two voters, and only shortens the lease, after which the addresses may
+    /// stay on the host behind the fence (`lapse.rs`).
+    ///
+    /// Starting over costs the cluster this node's grants and vote during the silence, so it is avoided where it is needless:
+    ///
+    /// - The nodes are in contact, so each knows what the other holds.
+    /// - This node has made the list, so it is not the one that has missed the change.
+    /// - The voters stay the same, so nothing has ended the pair.
+    /// - This node serves no address, and has none left to remove.
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
         // `apart_at` is when the partner counts as lost. A list's term names the leader that has made it.
         let is_apart = leases.partner().is_some() && now >= leases.apart_at();
