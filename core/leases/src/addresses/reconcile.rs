@@ -385,13 +385,15 @@ impl Reconciler {
     }
 
     /// Ends the back-off of the selected addresses, if the kernel has refused them. A further failure still counts as a repeated
-    /// one, unless it comes before `counts_from`, which this leaves as `retry_soon` has set it.
+    /// one.
     pub fn end_backoffs(&mut self, now: Instant, is_selected: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
             if !refusal.by_script && refusal.is_withheld() && is_selected(*address) {
                 refusal.withheld_until = Instant::NEVER;
                 refusal.useless_until = None;
                 refusal.retry_at = refusal.retry_at.min(now);
+                // Otherwise the next failure could go uncounted, and this host would keep an address that it cannot add.
+                refusal.counts_from = refusal.counts_from.min(now);
                 self.refusal_due = Some(now);
                 self.revision += 1;
             }
@@ -470,5 +472,21 @@ mod tests {
         reconciler.reset();
         assert_eq!(reconciler.revision(), 2);
         assert_eq!(reconciler.next_deadline(), None);
+    }
+
+    #[test]
+    fn a_failure_after_an_ended_back_off_withholds_the_address_again() {
+        let now = Instant::START;
+        let address = IpAddr::from([10, 0, 0, 1]);
+        let mut host = Reconciler::default();
+        host.refuse(now, address, false);
+        host.refuse(now, address, false);
+        host.retry_soon(now, address);
+
+        host.end_backoffs(now, |_| true);
+        assert!(!host.refuses(address));
+
+        host.refuse(now, address, false);
+        assert!(host.refuses(address));
     }
 }
