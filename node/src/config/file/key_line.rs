@@ -59,7 +59,7 @@ mod tests {
             assert!(error.contains("standin.toml:1:1: there is no `key-file`"), "{error}");
             let mut commands = error.lines().skip_while(|line| !line.contains("These commands")).skip(1);
             assert!(Command::new("sh").arg("-c").arg(commands.next().unwrap()).status().unwrap().success());
-            assert!(commands.next().unwrap().starts_with("  standin apply '"), "{error}");
+            assert_eq!(commands.next().unwrap(), format!("  standin apply \"{}\"", path.display()));
 
             assert_eq!(read(&path).unwrap().key_file.unwrap(), *"/etc/standin/key");
         }
