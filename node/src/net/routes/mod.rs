@@ -1,7 +1,7 @@
 //! Routes and rules that come and go with an address.
 //!
-//! They carry a number of their own in the kernel, by which a later daemon finds them again: `in_kernel` puts
-//! them on and takes them off, `worker` is the thread that does so. `next_hops`, `gateways` and `local_routes`
+//! They carry a number of their own in the kernel, by which a later daemon finds them again: `in_kernel` adds
+//! and removes them, and `worker` is the thread that does so. `next_hops`, `gateways` and `local_routes`
 //! look at the routes of the host itself.
 
 pub(crate) mod gateways;
