@@ -8,13 +8,19 @@
 //!
 //! Enough voters must have done step 2 before step 3. Whether their grants arrived, and when they expire, is not checked.
 //!
-//! The simulator calls `Rule::sent` for each lease message, with a `Sent`: its sender (`host`), receiver (`to`), decoded
-//! `envelope`, raw `bytes`, and the sender's state afterwards (`daemon`). In most runs with a planted bug it does not: see
-//! `is_read` in `observe/wire.rs`. `looked` reports how often the rule had something to judge.
+//! Terms:
 //!
-//! In a heartbeat's `Lists`, `holds` is the sender's assignment, `coming` the part that it has not added yet, and `leaving`
-//! what it has yet to remove. A heartbeat may omit the lists, but always has their digest. The rule itself is in
-//! `core/cluster/src/quorum/permits.rs`.
+//! - A *voter* is a node that counts towards a majority. The *node list* names all nodes, and says which of them vote.
+//! - An *incarnation* of a node ends when its daemon restarts or its lease is revoked. The rule judges each by itself.
+//! - Heartbeats are numbered in ascending order. A *grant* is a voter's answer, and repeats the number and the incarnation.
+//! - In a heartbeat's `Lists`, `holds` is the sender's assignment, `coming` the part that it has not added yet, and `leaving`
+//!   what it has yet to remove. A heartbeat may omit the lists, but always has their *digest*, which is a hash.
+//!
+//! The simulator calls `Rule::sent` for each lease message and receiver, with a `Sent`: its sender (`host`), receiver (`to`),
+//! decoded `envelope`, raw `bytes`, and the sender's state afterwards (`daemon`). An `Err` fails the run. Most runs with a
+//! deliberately planted bug make no such calls, because that bug must show real harm and not only a broken rule.
+//!
+//! Where the messages leave doubt, the rule lets the node pass. The code that it checks is `core/cluster/src/quorum/permits.rs`.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -31,18 +37,22 @@ use crate::check::observe::observer::Observer;
 use crate::check::observe::wire::Sent;
 use crate::check::{Rule, Verdict};
 
-/// The length of a grant's datagram up to the optional list of refused addresses.
+// A grant's datagram is: the grant, then optionally the marker and the refused addresses, then fields that do not matter here.
+// The rule decodes that itself, so both constants repeat those of `core/cluster/src/transport/datagram.rs`.
+
+/// The length of a grant with its header (`GRANT_BYTES` there).
 const GRANT_LENGTH: usize = 68;
-/// The bytes that precede that list. They must equal `REFUSED_MAGIC` in `core/cluster/src/transport/datagram.rs`.
+/// The bytes that precede the refused addresses (`REFUSED_MAGIC` there).
 const REFUSED_MARKER: &[u8] = b"RFSD";
 
 /// The rule's state.
 #[derive(Default)]
 pub(super) struct Permits {
     nodes: BTreeMap<HostId, Node>,
-    /// Two daemons have used one node's address. A grant may have gone to either, so the rule judges no more.
+    /// Two daemons have used one node's own IP address, as after cloning a virtual machine.
+    /// A grant may have gone to either, so the rule judges no more.
     has_seen_clone: bool,
-    /// How many requests have been followed to their end.
+    /// How many requests have been followed to their end. With none, a run has not tested this rule.
     finished_requests: u64,
 }
 
@@ -50,10 +60,10 @@ pub(super) struct Permits {
 #[derive(Default)]
 struct Node {
     incarnation: u64,
-    /// The digest of the node list, which `Envelope::voters` carries.
-    list_name: u64,
+    /// The digest of the node list.
+    node_list_digest: u64,
     /// The digest of the address lists of its last heartbeat.
-    digest: u64,
+    lists_digest: u64,
     /// The lists with that digest, unless the heartbeats have omitted them.
     lists: Option<Arc<Lists>>,
     /// The addresses that it has requested, and not acquired yet.
@@ -71,16 +81,16 @@ struct Request {
 impl Rule for Permits {
     const NAME: &'static str = "permits";
     const PROMISE: &'static str = "An address is acquired only when a majority has reserved it.";
+    // Without this, `sent` is never called.
     const READS_WIRE: bool = true;
 
     fn sent(&mut self, seen: &Observer, sent: &Sent<'_>) -> Verdict {
         let message = &sent.envelope.message;
         if let Message::Grant { number, incarnation, .. } = *message {
-            self.grant_sent(sent, incarnation, number);
+            self.record_grant(sent, incarnation, number);
         } else if let Message::Heartbeat { number, ref report, .. } = *message {
-            // A daemon that uses another address than its host's own is a clone of another node.
-            self.has_seen_clone |= sent.daemon.address() != seen.layout.address(sent.host);
-            self.heartbeat_sent(sent, number, report)?;
+            self.has_seen_clone |= is_from_clone(seen, sent);
+            self.check_heartbeat(sent, number, report)?;
         }
         Ok(())
     }
@@ -92,7 +102,7 @@ impl Rule for Permits {
 
 impl Permits {
     /// Records the reservations that a grant for the receiver's heartbeat `number` implies.
-    fn grant_sent(&mut self, sent: &Sent<'_>, incarnation: u64, number: u64) {
+    fn record_grant(&mut self, sent: &Sent<'_>, incarnation: u64, number: u64) {
         let Some(node) = self.nodes.get_mut(&sent.to) else { return };
         if node.incarnation != incarnation || node.requests.is_empty() {
             return;
@@ -100,7 +110,7 @@ impl Permits {
 
         let refused = refused_addresses(sent).unwrap_or_default();
         for (address, request) in &mut node.requests {
-            // A denial has the number 0, so it precedes every request.
+            // A voter that denies the whole heartbeat answers with the number 0, which precedes every request.
             if number >= request.first_heartbeat && !refused.contains(address) {
                 request.reserved_by = request.reserved_by.with(sent.host);
             }
@@ -108,21 +118,22 @@ impl Permits {
     }
 
     /// Records the new requests of a heartbeat, and judges the addresses that its sender has acquired.
-    fn heartbeat_sent(&mut self, sent: &Sent<'_>, number: u64, report: &Report) -> Verdict {
+    fn check_heartbeat(&mut self, sent: &Sent<'_>, number: u64, report: &Report) -> Verdict {
         let node = self.nodes.entry(sent.host).or_default();
         let incarnation = report.incarnation;
-        let list_name = sent.envelope.voters;
-        if node.incarnation != incarnation || node.list_name != list_name {
-            *node = Node { incarnation, list_name, ..Node::default() };
+        let node_list_digest = node_list_digest(sent);
+        if node.incarnation != incarnation || node.node_list_digest != node_list_digest {
+            // Grants to another incarnation, or from other voters, prove nothing about this one.
+            *node = Node { incarnation, node_list_digest, ..Node::default() };
         }
 
-        let is_unchanged = node.digest == report.digest && node.lists.is_some();
+        let is_unchanged = node.lists_digest == report.digest && node.lists.is_some();
         if is_unchanged || self.has_seen_clone {
             return Ok(());
         }
 
         let previous = node.lists.take();
-        node.digest = report.digest;
+        node.lists_digest = report.digest;
         node.lists = report.lists.clone();
         let (Some(previous), Some(lists)) = (previous, &report.lists) else {
             // Without both lists, the rule cannot tell when an address was first requested.
@@ -130,28 +141,52 @@ impl Permits {
             return Ok(());
         };
 
-        for address in lists.holds.iter() {
-            // An address that was still being released may have kept its permit.
-            if !previous.holds.contains(address) && !previous.leaving.contains(address) {
-                let request = Request { first_heartbeat: number, reserved_by: HostSet::default() };
-                node.requests.insert(*address, request);
-            }
-        }
+        node.record_new_requests(number, &previous, lists);
 
-        // A request ends when the node acquires the address, or gives it up.
-        let needed = other_voters_needed(sent);
+        // A request ends when its address is no longer `coming`: the node has acquired it, or has given it up.
         for (address, request) in node.requests.extract_if(.., |address, _| !lists.coming.contains(address)) {
             self.finished_requests += 1;
-            let reserved = request.reserved_by.len() as usize;
-            if lists.holds.contains(&address) && reserved < needed {
-                let host = sent.host;
-                let what =
-                    format!("{host} serves {address}, which only {reserved} other voters have reserved");
-                return Err(Violation::safety("address-has-permit", what));
+            let is_acquired = lists.holds.contains(&address);
+            if is_acquired {
+                check_majority(sent, address, &request)?;
             }
         }
         Ok(())
     }
+}
+
+impl Node {
+    /// Starts a request for each address that the heartbeat with this number is the first to name.
+    fn record_new_requests(&mut self, number: u64, previous: &Lists, current: &Lists) {
+        for address in current.holds.iter() {
+            // An address that was still being released may have kept its permit.
+            if !previous.holds.contains(address) && !previous.leaving.contains(address) {
+                let request = Request { first_heartbeat: number, reserved_by: HostSet::default() };
+                self.requests.insert(*address, request);
+            }
+        }
+    }
+}
+
+/// Fails unless a majority has reserved an address that the sender of this heartbeat has acquired.
+fn check_majority(heartbeat: &Sent<'_>, address: IpAddr, request: &Request) -> Verdict {
+    let reserved = request.reserved_by.len() as usize;
+    if reserved < other_voters_needed(heartbeat) {
+        let host = heartbeat.host;
+        let what = format!("{host} serves {address}, which only {reserved} other voters have reserved");
+        return Err(Violation::safety("address-has-permit", what));
+    }
+    Ok(())
+}
+
+/// Whether the sender uses another IP address than the one that the simulation has given its host.
+fn is_from_clone(seen: &Observer, sent: &Sent<'_>) -> bool {
+    sent.daemon.address() != seen.layout.address(sent.host)
+}
+
+/// The digest of the node list under which a message was sent.
+const fn node_list_digest(sent: &Sent<'_>) -> u64 {
+    sent.envelope.voters
 }
 
 /// The addresses that a grant refuses, if it has such a list.
@@ -162,11 +197,13 @@ fn refused_addresses(grant: &Sent<'_>) -> Option<Addresses> {
 
 /// How many voters besides the sender of a heartbeat make a majority. The sender's own vote is not on the wire.
 fn other_voters_needed(heartbeat: &Sent<'_>) -> usize {
-    match heartbeat.daemon.node_list() {
-        Some(list) if !list.is_pair() && list.name() == heartbeat.envelope.voters => {
-            list.voters().count() / 2
-        }
-        // A pair needs no permits, and the voters are unknown if the sender has changed its list meanwhile.
-        _ => 0,
+    // The sender may have changed its node list since it made the heartbeat. The voters are unknown then.
+    let Some(list) = heartbeat.daemon.node_list() else { return 0 };
+    let is_same_list = list.name() == node_list_digest(heartbeat);
+
+    // In a *pair*, either of the two voters may serve alone, so it needs no permits.
+    if list.is_pair() || !is_same_list {
+        return 0;
     }
+    list.voters().count() / 2
 }
