@@ -9,8 +9,19 @@
 //! [`Daemon::update_rules`] switches between the rules. CTDB's rules do not prevent split brain, so a node that has a lease
 //! never falls back to them merely because it has lost contact with others.
 //!
-//! A *takeover run* is CTDB's way to move addresses. A `Pnn` is a node's number, and a `Member` is the same number in the
-//! lease protocol. An announcement here has nothing to do with ARP.
+//! A node gives up leases if there are too few voters, if a majority reports a mixed cluster, or if it has no lease and is
+//! connected to a node that lacks leases. It returns to them once it has a lease, no address is moving, there are enough
+//! voters, and none of them stands in the way.
+//!
+//! Terms:
+//!
+//! - A *takeover run* is CTDB's way to move addresses: its *recovery daemon* tells each node what to release and to take.
+//! - A *voter* is a node that counts towards a majority. Each node sends *heartbeats*, which request a *grant* of some length
+//!   from the voters. It *has a lease* while a majority's grants last. This goes on under CTDB's rules, to allow a switch.
+//! - A `Pnn` is a node's number, and a `Member` is the same number in the lease protocol.
+//! - An announcement here has nothing to do with ARP.
+//!
+//! Recordings store the types that derive `Serialize`, so a renamed field needs an `alias`, and a new one a `default`.
 //!
 //! `Daemon` has the state of this file in `rules` and `lease_words`. These files drive it:
 //!
@@ -19,8 +30,9 @@
 //! - `node_liveness.rs` and `packets.rs`, one directory up, report connections and incoming announcements.
 //! - `limits.rs` withdraws from leases if the cluster is too large for them, and `early_startup.rs` asks what the peers use.
 //!
-//! Of `Daemon`, this file uses `tell` (sends a message), `changed` (a takeover run is needed), `prompt` (the recovery
-//! daemon's next round need not wait) and `keepalive.has_heard` (something has arrived from a node since the last tick).
+//! Of the rest of `Daemon`, this file uses `tell` (sends a message), `state.is_peer` (whether a number is another node's),
+//! `keepalive.has_heard` (something has arrived from a node since the last tick), and what `request_takeover_run` wraps.
+//! `Out` collects effects: messages, and log events (`Notice`).
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;
@@ -42,12 +54,17 @@ pub(super) const SAID_WITHIN: Duration = Duration::from_secs(2);
 /// With two nodes, each would lose its lease when the other fails.
 const MIN_VOTERS: usize = 3;
 
-/// Where the sender's clock begins in an announcement's message, after the flags and their padding.
+// The message of an announcement, in little endian. Nodes of other versions read it, so its layout must not change.
+//
+//   bytes 0..4    one byte of flags, then padding
+//   bytes 4..12   the sender's clock in microseconds (optional)
+//   bytes 12..    a `u32` for each node that the sender knows to lack leases (optional)
 const CLOCK_OFFSET: usize = 4;
-/// Where the numbers of the nodes without leases begin in that message.
-const LACKING_OFFSET: usize = 12;
+const LACKING_OFFSET: usize = CLOCK_OFFSET + size_of::<u64>();
 
 /// The digest of a node's address lists, and how often this node's own addresses had changed when it processed them.
+///
+/// It has no bearing on the rules. This file only stores it for `reports.rs`, and never looks inside.
 type ReportVersion = (u64, u64);
 
 /// The active rules, with their state.
@@ -179,6 +196,18 @@ impl Announcement {
     }
 }
 
+/// The sender's clock in an announcement's message, if it has one.
+fn decode_clock(message: &[u8]) -> Option<u64> {
+    let bytes = message.get(CLOCK_OFFSET..)?.first_chunk()?;
+    Some(u64::from_le_bytes(*bytes))
+}
+
+/// The nodes that lack leases according to an announcement's message.
+fn decode_lacking_nodes(message: &[u8]) -> impl Iterator<Item = Pnn> {
+    let (numbers, _) = message.get(LACKING_OFFSET..).unwrap_or_default().as_chunks();
+    numbers.iter().map(|number| Pnn(u32::from_le_bytes(*number)))
+}
+
 /// What this node knows about another node's support for leases.
 ///
 /// *Lacking* leases is about what a node can do, and `by_ctdb` about what it does now: a node that supports leases follows
@@ -226,19 +255,20 @@ impl Peer {
     }
 
     /// Whether the node has been connected for long enough to show support for leases, and has not.
-    fn is_silent(&self, now: Instant) -> bool {
+    fn has_missed_announcement(&self, now: Instant) -> bool {
         !self.has_shown_support() && self.connected_since.is_some_and(|since| now.since(since) >= SAID_WITHIN)
     }
 
     /// Whether the node counts towards the majority that makes this node switch to CTDB's rules.
-    fn calls_for_ctdb(&self, we_have_lease: bool) -> bool {
+    fn votes_for_ctdb_rules(&self, we_have_lease: bool) -> bool {
         if self.connected_since.is_none() {
             return false;
         }
 
-        // Without a lease this node has nothing to lose, so it also follows nodes that have already switched.
         let announcement = self.announcement.unwrap_or_default();
-        self.lacks_leases || announcement.mixed || (announcement.by_ctdb && !we_have_lease)
+        // Without a lease this node has nothing to lose, so it also follows nodes that have already switched.
+        let is_followed = announcement.by_ctdb && !we_have_lease;
+        self.lacks_leases || announcement.mixed || is_followed
     }
 
     /// Whether the node lets this node switch to leases.
@@ -253,9 +283,13 @@ impl Peer {
 }
 
 /// The announcements that this node has sent and received.
+///
+/// Three queries about another node sound alike. `knows_leases`: it has announced that it can use them. `uses_leases`: it does so
+/// now. `lacks_leases`: it has been found unable to. All three are false for a node of which nothing is known yet.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct LeaseWords {
+    /// The other nodes. An entry outlasts its connection.
     peers: SortedMap<Pnn, Peer>,
     /// This node's current announcement.
     #[cfg_attr(feature = "serde", serde(alias = "said"))]
@@ -267,7 +301,7 @@ pub(in super::super) struct LeaseWords {
 
 impl LeaseWords {
     /// Encodes this node's announcement: its flags, its clock, and the nodes that lack leases.
-    fn message(&self, now: Instant) -> MessageData {
+    fn encode_announcement(&self, now: Instant) -> MessageData {
         let flags: [u8; CLOCK_OFFSET] = [self.own.to_flags(), 0, 0, 0];
         let mut data = [&flags[..], &now.0.to_le_bytes()].concat();
         for (pnn, peer) in self.peers.iter() {
@@ -279,7 +313,7 @@ impl LeaseWords {
     }
 
     /// The other voters that this node knows anything about.
-    fn among(&self, voters: &[Member]) -> impl Iterator<Item = (Pnn, &Peer)> {
+    fn other_voters(&self, voters: &[Member]) -> impl Iterator<Item = (Pnn, &Peer)> {
         voters.iter().filter_map(|voter| {
             let pnn = Pnn(voter.0);
             Some((pnn, self.peers.get(&pnn)?))
@@ -288,26 +322,28 @@ impl LeaseWords {
 
     /// The first voter that lacks leases.
     fn first_lacking(&self, voters: &[Member]) -> Option<Pnn> {
-        self.among(voters).find(|(_, peer)| peer.lacks_leases).map(|(pnn, _)| pnn)
+        self.other_voters(voters).find(|(_, peer)| peer.lacks_leases).map(|(pnn, _)| pnn)
     }
 
     /// Whether this node has enough evidence of a mixed cluster to give up leases.
-    fn is_mixed(&self, now: Instant, voters: &[Member], has_lease: bool) -> bool {
+    fn must_give_up_leases(&self, now: Instant, voters: &[Member], has_lease: bool) -> bool {
         // It takes a majority, which a node that has merely lost contact never hears.
-        let others = self.among(voters).filter(|(_, peer)| peer.calls_for_ctdb(has_lease)).count();
+        let others =
+            self.other_voters(voters).filter(|(_, peer)| peer.votes_for_ctdb_rules(has_lease)).count();
         // This node counts itself if it knows of a voter that lacks leases.
         let own_vote = usize::from(self.first_lacking(voters).is_some());
         let has_majority = others + own_vote > voters.len() / 2;
 
         // Without a lease, a connection to a node that lacks leases suffices: that node serves without a majority anyway.
-        let is_beside_ctdbd = self.among(voters).any(|(_, peer)| peer.lacks_leases && peer.is_silent(now));
+        let is_beside_ctdbd =
+            self.other_voters(voters).any(|(_, peer)| peer.lacks_leases && peer.has_missed_announcement(now));
         has_majority || (is_beside_ctdbd && !has_lease)
     }
 
     /// Whether there are enough voters for leases, and none of them stands in the way.
     fn are_leases_possible(&self, voters: &[Member]) -> bool {
         voters.len() >= MIN_VOTERS
-            && self.among(voters).all(|(_, peer)| !peer.lacks_leases && peer.allows_leases())
+            && self.other_voters(voters).all(|(_, peer)| !peer.lacks_leases && peer.allows_leases())
     }
 
     /// Whether a node has announced support for leases on its current connection.
@@ -326,7 +362,8 @@ impl LeaseWords {
         }
     }
 
-    /// Records that a node's heartbeat requests a grant of this length. Under CTDB's rules it requests [`EXTERNAL_GRANT`].
+    /// Records that a node's heartbeat requests a grant of this length. A node that follows CTDB's rules shows
+    /// that by requesting [`EXTERNAL_GRANT`], which is longer than any grant for a lease.
     pub(super) fn note_request(&mut self, now: Instant, from: Pnn, grant: Duration) {
         self.peers.entry(from).or_default().requested_lease = (grant < EXTERNAL_GRANT).then_some(now);
     }
@@ -362,21 +399,20 @@ impl Daemon {
     pub(in super::super) fn send_announcement(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
         if self.knows_leases() {
             self.lease_words.peers.entry(to).or_default().connected_since = Some(now);
-            self.tell(out, to, &self.lease_words.message(now));
+            self.tell(out, to, &self.lease_words.encode_announcement(now));
         }
     }
 
-    /// Switches to CTDB's rules for good, and announces that.
+    /// Switches to CTDB's rules for good, and announces that. The others then treat this node as one that lacks leases.
     pub(super) fn announce_withdrawal(&mut self, now: Instant, out: Out<'_>) {
         self.rules = Rules::TakeoverRuns { leases: self.rules.timing() };
-        self.changed = true;
-        self.prompt();
+        self.request_takeover_run();
 
         self.lease_words.own = Announcement { mixed: true, by_ctdb: true, withdrawn: true };
-        self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.message(now));
+        self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.encode_announcement(now));
     }
 
-    /// Handles another node's announcement. [`LeaseWords::message`] has the format; all but the flags is optional.
+    /// Handles another node's announcement.
     pub(in super::super) fn announcement_received(
         &mut self,
         now: Instant,
@@ -396,17 +432,16 @@ impl Daemon {
         sender.lacks_leases = false;
         sender.by_ctdb = announcement.by_ctdb;
 
-        // Leases are safe only while the clocks run at nearly the same rate.
-        if let Some(clock) = data.get(CLOCK_OFFSET..).and_then(<[u8]>::first_chunk)
-            && let Some(millionths) = sender.clock.record_reading(now, u64::from_le_bytes(*clock))
+        // Leases are safe only while the clocks run at nearly the same rate. A reading returns the difference only the first
+        // time that it is too large.
+        if let Some(clock) = decode_clock(data)
+            && let Some(millionths) = sender.clock.record_reading(now, clock)
         {
             out.notice(Notice::ClockApart { pnn: from, millionths });
         }
 
         // The sender may remember nodes without leases that this node has never met. First-hand knowledge prevails.
-        let (numbers, _) = data.get(LACKING_OFFSET..).unwrap_or_default().as_chunks();
-        for number in numbers {
-            let pnn = Pnn(u32::from_le_bytes(*number));
+        for pnn in decode_lacking_nodes(data) {
             if self.state.is_peer(pnn) && pnn != from {
                 let peer = self.lease_words.peers.entry(pnn).or_default();
                 if !peer.has_shown_support() {
@@ -437,8 +472,9 @@ impl Daemon {
 
     /// Switches the rules if the cluster calls for that, and returns whether this node now follows CTDB's.
     ///
-    /// It switches to CTDB's rules if the cluster is [mixed](LeaseWords::is_mixed) or too small. It switches to leases once
-    /// they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that no address is moving.
+    /// It switches to CTDB's rules if the cluster is too small or [evidently mixed](LeaseWords::must_give_up_leases). It
+    /// switches to leases once they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that
+    /// no address is moving.
     ///
     /// `voters` includes this node. The call also broadcasts this node's announcement if that is due.
     pub(in super::super) fn update_rules(
@@ -455,12 +491,9 @@ impl Daemon {
         match self.rules {
             Rules::Leases(Lease { timing, .. }) => {
                 if voters.len() < MIN_VOTERS {
-                    self.switch_to_ctdb(
-                        out,
-                        timing,
-                        Notice::NoMajorityPossible { nodes: voters.len() as u32 },
-                    );
-                } else if self.lease_words.is_mixed(now, voters, has_lease) {
+                    let reason = Notice::NoMajorityPossible { nodes: voters.len() as u32 };
+                    self.switch_to_ctdb(out, timing, reason);
+                } else if self.lease_words.must_give_up_leases(now, voters, has_lease) {
                     self.switch_to_ctdb(out, timing, Notice::LeasesOff { without: lacking });
                 }
             }
@@ -471,11 +504,12 @@ impl Daemon {
                     out.notice(Notice::LeaseTaken);
                 }
             }
+            // This node does not support leases.
             Rules::TakeoverRuns { leases: None } => {}
         }
 
         let by_ctdb = !self.rules.are_leases();
-        self.announce(now, out, Announcement { mixed: lacking.is_some(), by_ctdb, withdrawn: false });
+        self.announce_if_due(now, out, Announcement { mixed: lacking.is_some(), by_ctdb, withdrawn: false });
         by_ctdb
     }
 
@@ -483,7 +517,7 @@ impl Daemon {
     fn detect_nodes_without_leases(&mut self, now: Instant) {
         for (pnn, peer) in self.lease_words.peers.iter_mut() {
             // Silence proves nothing if the node sends nothing else either.
-            if peer.has_withdrawn() || (peer.is_silent(now) && self.keepalive.has_heard(*pnn)) {
+            if peer.has_withdrawn() || (peer.has_missed_announcement(now) && self.keepalive.has_heard(*pnn)) {
                 peer.lacks_leases = true;
             }
         }
@@ -493,18 +527,23 @@ impl Daemon {
     fn switch_to_ctdb(&mut self, out: Out<'_>, timing: Timing, reason: Notice) {
         self.rules = Rules::TakeoverRuns { leases: Some(timing) };
         out.notice(reason);
+        self.request_takeover_run();
+    }
+
+    /// Has the recovery daemon place the addresses anew, without waiting for its next round.
+    fn request_takeover_run(&mut self) {
         self.changed = true;
         self.prompt();
     }
 
-    /// Broadcasts this node's announcement if it has changed, or if a repetition is due.
-    fn announce(&mut self, now: Instant, out: Out<'_>, announcement: Announcement) {
+    /// Broadcasts this node's announcement if it has changed, or if the others need a new reading of its clock.
+    fn announce_if_due(&mut self, now: Instant, out: Out<'_>, announcement: Announcement) {
         let has_changed = announcement != self.lease_words.own;
         let is_due = now.since(self.lease_words.broadcast_at) >= READING_INTERVAL;
         if has_changed || is_due {
             self.lease_words.own = announcement;
             self.lease_words.broadcast_at = now;
-            self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.message(now));
+            self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.encode_announcement(now));
         }
     }
 }
