@@ -20,7 +20,17 @@
 //!   (`standin_base::defence`): if another host *claims* one by ARP or neighbour discovery, this host announces it again and
 //!   *probes*, that is, asks who has it.
 //!
-//! A `Placed` is an address with its interface and prefix length.
+//! Terms:
+//!
+//! - A `Placed` is an address with its interface and prefix length. A *link* is an interface, in netlink's words.
+//! - To *announce* an address is to tell the neighbours that it is here, by gratuitous ARP or a neighbour advertisement.
+//! - The *guard* is a process that removes the addresses when the lease ends. The *packet fence* has the kernel drop their
+//!   packets then. Both work even if the daemon hangs.
+//! - A *balanced* address is one for which the network itself may answer ARP, as a cloud's does. Such an answer is no claim.
+//! - A *VRF* is a group of interfaces with a routing table of its own.
+//!
+//! The rule for every method: it runs on the thread that answers heartbeats, so it must not block. Read the kernel's state
+//! through `Net::look_up`, and change addresses through the `RequestThread`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -68,6 +78,12 @@ pub use neighbours::duplicate_address::{OtherHolder, sender as arp_sender};
 /// How long [`Net::add`] waits for an IPv6 address. Another program may have removed it at once.
 const USABLE_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// The first pause between two checks during that wait.
+const USABLE_FIRST_PAUSE: Duration = Duration::from_millis(1);
+
+/// The kernel numbers interfaces from 1, and uses this index for "none".
+const NO_INTERFACE: u32 = 0;
+
 /// Tests whether a TCP listener could be opened at this address now.
 pub(crate) fn try_to_listen(address: SocketAddr) -> io::Result<()> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
@@ -98,7 +114,9 @@ struct Shared {
     kernel: Arc<AsyncMutex<Kernel>>,
     /// Makes the changes, which can block.
     requests: RequestThread,
+    /// Ends TCP connections.
     connections: tcp_kill::ConnectionKiller,
+    /// Sends hand-made Ethernet frames and IP packets.
     packets: raw_sockets::RawSockets,
     /// The task that turns the kernel's reports into facts.
     monitor: AbortHandle,
@@ -193,10 +211,11 @@ impl Net {
     /// duplicate address detection; this waits up to a second for the kernel to report it as usable.
     ///
     /// # Errors
-    /// See [`AddressError`].
+    /// If the interface is missing, the address is there already, or the kernel refuses.
     pub async fn add(&self, placed: &Placed) -> Result<(), AddressError> {
         let result = self.shared.requests.change(Operation::Add, placed.clone()).await;
 
+        // `Unchanged` means that the address was there already.
         let is_present = matches!(result, Ok(()) | Err(AddressError::Unchanged));
         if is_present && placed.address.is_ipv6() {
             // Boxed, because thousands of IPv4 addresses would each reserve room for it.
@@ -208,8 +227,8 @@ impl Net {
     /// A kernel worker completes and reports a new IPv6 address, after the request has been answered. Until then the
     /// caller would take the address for absent, and add it again or skip its removal.
     async fn wait_until_usable(&self, placed: &Placed) {
-        let mut pause = Duration::from_millis(1);
-        while self.look_up(|state| is_pending(state, placed)).await == Ok(true) {
+        let mut pause = USABLE_FIRST_PAUSE;
+        while self.look_up(|state| is_not_usable_yet(state, placed)).await == Ok(true) {
             tokio::time::sleep(pause).await;
             // The pause grows slowly, so that the usual short wait is not overshot by much. `add` limits the total.
             pause += pause / 4;
@@ -245,13 +264,13 @@ impl Net {
         self.shared.requests.send(Request::Label(labels));
     }
 
-    /// From now on IPv4 addresses get a metric, and the `preferred` IPv6 addresses are not deprecated. CTDB mode does not
-    /// call this.
+    /// From now on the subnet routes of IPv4 addresses get a metric, which tells them from a DHCP client's. The `preferred`
+    /// IPv6 addresses are not *deprecated*, so the host may choose them as a source. CTDB mode does not call this.
     pub(crate) fn configure_addresses(&self, preferred: BTreeSet<IpAddr>) {
         self.shared.requests.send(Request::Configure(preferred));
     }
 
-    /// From now on, whoever answers for one of these addresses is tested for being the network itself. For other addresses
+    /// Replaces the balanced addresses. Whoever answers for one is tested for being the network itself. For other addresses
     /// that is not safe: a switch that suppresses ARP passes the test on behalf of a real host.
     pub(crate) fn set_balanced(&self, addresses: BTreeSet<IpAddr>) {
         *lock(&self.shared.balanced) = addresses;
@@ -266,7 +285,7 @@ impl Net {
     /// it are added again.
     ///
     /// # Errors
-    /// See [`AddressError`].
+    /// If the interface is missing, the address is not there, or the kernel refuses.
     pub async fn drop(&self, placed: &Placed) -> Result<(), AddressError> {
         self.shared.requests.change(Operation::Remove, placed.clone()).await
     }
@@ -284,6 +303,7 @@ impl Net {
 
     /// Watches these addresses, and no others, for claims. Returns the new ones.
     fn watch(&self, addresses: &[Placed]) -> io::Result<Vec<Placed>> {
+        // `set` replaces all addresses, and returns those that are new on their interface.
         let new: Vec<Placed> = self.shared.held.set(addresses).into_iter().cloned().collect();
         for placed in &new {
             self.listen_for_claims(placed.address)?;
@@ -319,14 +339,16 @@ impl Net {
         held: Arc<duplicate_address::Held>,
         listener: duplicate_address::Listener,
     ) {
-        listener
-            .follow(&held, move |claim, interfaces| {
-                let net = Self::upgrade(&shared);
-                async move {
-                    net?.look_up(move |state| contested_interface(state, &claim, interfaces)).await.ok()?
-                }
-            })
-            .await;
+        // The listener asks this for each claim, with the interfaces that hold the address. None makes it ignore the claim.
+        let find_contested = move |claim, interfaces| {
+            let net = Self::upgrade(&shared);
+            async move {
+                let contested =
+                    net?.look_up(move |state| contested_interface(state, &claim, interfaces)).await;
+                contested.ok().flatten()
+            }
+        };
+        listener.follow(&held, find_contested).await;
     }
 
     /// Sends the packets that the defence of the `held` addresses asks for.
@@ -341,8 +363,8 @@ impl Net {
                 continue;
             }
 
-            // For a `balanced` address this tests whether the network itself answers. It goes first, so that its reply is
-            // known before any to the packet below.
+            // For a balanced address this sends an ARP request that no host receives, so only the network itself can answer.
+            // It goes first, so that its reply is known before any to the packet below.
             net.ask_nobody(interface, *address).await;
             match packet {
                 Packet::Announcement(..) => _ = net.announce(interface, *address).await,
@@ -351,8 +373,8 @@ impl Net {
         }
     }
 
-    /// Replaces the *provisional* addresses, for which other hosts' claims are not answered: the other host may be the
-    /// partner of a split pair, and would answer in turn.
+    /// Replaces the *provisional* addresses, for which other hosts' claims are not answered. In a cluster of two nodes that
+    /// have lost contact, the other host may be the partner, and the two would answer each other without end.
     pub(crate) fn set_provisional(&self, addresses: &BTreeSet<IpAddr>) {
         lock(&self.shared.held.defence).set_provisional(addresses);
     }
@@ -374,10 +396,10 @@ impl Net {
 
     /// Sends one bare ACK as if from `from`, which need not be an address of this host.
     ///
-    /// # Errors
-    /// If it cannot be sent: no route, no privilege, or ends of two families.
-    ///
     /// Such a *tickle* makes a client send a packet, so that the new holder of an address can reset its old connection.
+    ///
+    /// # Errors
+    /// If it cannot be sent: no route, no privilege, or one end is IPv4 and the other IPv6.
     pub async fn tickle(&self, from: SocketAddr, to: SocketAddr) -> io::Result<()> {
         let packet = tickle::packet(from, to)?;
         self.shared.packets.ip(&packet, to)
@@ -413,7 +435,7 @@ impl Net {
         self.shared.links_changed.notified().await;
     }
 
-    /// Those of these interfaces that clients cannot reach, with the reasons.
+    /// Those of these interfaces that clients cannot reach, by name, each with the reason as text.
     pub(crate) async fn interface_problems(
         &self,
         uplinks: &mut uplinks::Uplinks,
@@ -422,7 +444,7 @@ impl Net {
         self.look_up(|state| uplinks.problems(&state.links, names)).await
     }
 
-    /// The interfaces that are in other VRFs than these interfaces, with their indices.
+    /// The interfaces that are in other VRFs than these interfaces: their names, each with the kernel's index.
     pub(crate) async fn in_other_vrfs(
         &self,
         vrfs: &mut vrfs::Vrfs,
@@ -449,7 +471,7 @@ impl Net {
 
     /// The kernel's number for an interface; 0 if there is none.
     pub(crate) async fn index_of(&self, interface: &str) -> u32 {
-        self.link(interface).await.map_or(0, |link| link.index)
+        self.link(interface).await.map_or(NO_INTERFACE, |link| link.index)
     }
 
     /// The name of the VRF that an interface is, or belongs to.
@@ -457,11 +479,13 @@ impl Net {
         self.look_up(|state| vrf_name(state, interface)).await.ok()?
     }
 
+    /// The kernel's last report of an interface. `ENODEV` if there is none of that name.
     async fn link(&self, interface: &str) -> Result<netlink::Link, Errno> {
         let link = self.look_up(|state| state.link(interface).cloned()).await?;
         link.ok_or(Errno::ENODEV)
     }
 
+    /// Whether the kernel has an address on an interface, with any prefix length. False if its reports cannot be read.
     async fn has_address(&self, interface: &str, address: IpAddr) -> bool {
         self.look_up(|state| {
             let Some(link) = state.link(interface) else { return false };
@@ -471,24 +495,29 @@ impl Net {
         .unwrap_or(false)
     }
 
-    /// Answers a query from the kernel's reports. Asking the kernel itself could block this thread.
+    /// Reads the reports that the kernel has sent so far, and answers a query from the updated copy. Asking the kernel itself
+    /// could block this thread.
     async fn look_up<T>(&self, query: impl FnOnce(&KernelState) -> T) -> Result<T, Errno> {
         let (kernel, refreshed) = Kernel::read_shared(&self.shared.kernel, Kernel::refresh).await;
         refreshed?;
 
         // The refresh has consumed reports that would have woken the monitor.
         if kernel.state.has_news() {
-            // This only wakes it, so nobody waits for the reply.
-            let (reply, _) = oneshot::channel();
-            let _ = self.shared.flush_monitor.send(reply);
+            self.wake_monitor();
         }
 
         Ok(query(&kernel.state))
     }
+
+    /// Has the monitor send its pending facts. Unlike [`settle`](Self::settle), this does not wait for that.
+    fn wake_monitor(&self) {
+        let (reply, _) = oneshot::channel();
+        let _ = self.shared.flush_monitor.send(reply);
+    }
 }
 
 /// Whether the interface exists, and the kernel has not yet reported the address as usable there.
-fn is_pending(state: &KernelState, placed: &Placed) -> bool {
+fn is_not_usable_yet(state: &KernelState, placed: &Placed) -> bool {
     let Some(link) = state.link(&placed.interface) else { return false };
     !state.at(link.index, placed.address).any(|(_, message)| netlink::is_usable(message))
 }
@@ -506,17 +535,20 @@ fn contested_interface(
 
     interfaces.into_iter().find(|name| {
         let Some(link) = state.link(name) else { return false };
-        // An address on the loopback or a dummy interface has no link of its own, so a claim on any link counts.
-        link.index as usize == claim.index || link.loopback || link.layers.is_dummy
+        let has_arrived_here = link.index as usize == claim.index;
+        // The loopback and dummy interfaces lead to no network, so for their addresses a claim on any interface counts.
+        has_arrived_here || link.loopback || link.layers.is_dummy
     })
 }
 
+/// The name of the VRF that an interface is, or belongs to.
 fn vrf_name(state: &KernelState, interface: &str) -> Option<String> {
     let link = state.link(interface)?;
     if link.layers.is_vrf {
         return Some(link.name.clone());
     }
 
-    let vrf = state.links.get(&link.layers.vrf?)?;
+    let vrf_index = link.layers.vrf?;
+    let vrf = state.links.get(&vrf_index)?;
     Some(vrf.name.clone())
 }
