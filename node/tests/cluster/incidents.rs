@@ -11,14 +11,22 @@
 //!
 //! - `write` installs the configuration. `nodes_line`, `section` (one address, on `eth1`) and `prefer` are parts of its text,
 //!   and `LONG_LEASES` is a timing that outlasts the stalls of a busy machine.
-//! - `shell` runs a script on a node, and `standin` that command; both return the output. `log` is the daemon's log.
+//! - `shell` runs a script on a node, which must succeed. `standin` runs that command, which may fail. Both return the output.
+//!   `log` is the daemon's log. `ALL` are the numbers of the three nodes, and `LIMIT` is a generous timeout.
 //! - `shows` waits until a text contains a string, `wait` until a condition holds, and `served_by_any` until each address of
 //!   a `Client` answers from one of the given nodes. The client keeps asking, and so measures downtime.
-//! - `wait_out_start_up` waits until addresses no longer move for balance.
+//! - `wait_out_start_up` waits until addresses no longer move for balance. `reload_by_signal` waits for its reload.
+//! - `assert_unless_stalled` is an assertion whose failure is excused only if a daemon has measured a stall.
 //!
 //! Nodes 0, 1 and 2 are 10.77.0.1 to 10.77.0.3 on the private network; the virtual IPs are in 10.78.0.0/16, the public one.
-//! In `Testbed::folder`, `moves` is the node's `/var/lib/standin`. A *part* of a file is the recording of one run of one
-//! daemon.
+//! A *part* of a file is the recording of one run of one daemon. It consists of *records*: a header, snapshots of the state,
+//! inputs and decisions. A *frame* is a record with the log events that belong to it.
+//!
+//! The JSON that the tests read; times are in microseconds, and nodes are numbers:
+//!
+//! - The account has `addresses[].outages[]`, each from `from_us` to `to_us`, with the holders `before` and `after` it.
+//! - The page's data has `stretches[]` (the outages that it draws, `from` and `to`), `faults[]` (`at` and `text`), and a
+//!   `close_up` (the messages around the failover).
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -49,6 +57,16 @@ const SHARED: &str = "/var/log/ctdb";
 
 /// The exit status of `replay` for a damaged or unsuitable file.
 const BAD_DATA: i32 = 65;
+/// Its exit status if the replayed daemon decides otherwise than the recorded one.
+const DECISION_DIFFERS: i32 = 1;
+
+/// Time for the daemons to record the aftermath of a failover.
+const AFTERMATH: Duration = Duration::from_millis(1_500);
+
+/// Where the test finds a node's `/var/lib/standin`.
+fn state_directory(bed: &Testbed, node: usize) -> PathBuf {
+    bed.folder(node).join("moves")
+}
 
 /// Runs `standin replay` in the directory of the file.
 fn replay(file: &Path, arguments: &[&str]) -> CommandOutput {
@@ -107,8 +125,9 @@ fn events_of(file: &[u8]) -> String {
 
 /// The first recording of a file, with one record replaced: the first for which `change` returns a replacement.
 fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<'a>>) -> Vec<u8> {
-    // The magic is followed by four bytes of version. The cut covers all times, so it yields the whole part as a file.
-    let records_start = standin_recording::file::MAGIC.len() + 4;
+    // A file begins with its magic and the version of its format.
+    let records_start = standin_recording::file::MAGIC.len() + size_of::<u32>();
+    // The cut covers all times, so it yields the whole part as a file.
     let part = parts(file).next().unwrap().cut(0, u64::MAX);
 
     let mut result = part[..records_start].to_vec();
@@ -141,14 +160,15 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     write(&bed, &config_with_secrets(&addresses));
     let client = Client::asking(&bed, &addresses).unwrap();
     bed.start_all().unwrap();
-    client.wait(Instant::now(), LIMIT, |holders| holders[0].1 == Some(1) && holders[1].1 == Some(2)).unwrap();
+    // The client reports each address with the node that answers for it: here, the one that it prefers.
+    client.wait(Instant::now(), LIMIT, |holders| matches!(holders, [(_, Some(1)), (_, Some(2))])).unwrap();
 
     spread_the_secret(&bed);
 
     // Node 1 is cut off, and comes back.
     bed.partition(Network::Private, &[&[1], &[0, 2]]).unwrap();
     served_by_any(&client, &[0, 2], LIMIT);
-    sleep(Duration::from_millis(1_500));
+    sleep(AFTERMATH);
     bed.heal(Network::Private).unwrap();
     sleep(Duration::from_secs(2));
     wait_until_healthy(&bed, &ALL);
@@ -158,35 +178,53 @@ fn a_partition_and_a_power_loss_are_recorded_collected_and_replayed() {
     bed.power_off(2).unwrap();
     served_by_any(&client, &[0, 1], LIMIT);
     let measured = client.longest_gap(addresses[1], lost, Instant::now()).length().as_secs_f64();
-    sleep(Duration::from_millis(1_500));
+    sleep(AFTERMATH);
 
     shows(|| log(&bed, 0), "incident-saved");
-    let list = standin(&bed, 0, "incident list");
-    assert_contains(&list, "node 10.77.0.3 lost");
-    assert_contains(&list, "node 10.77.0.2 cut off");
-    assert_contains(&list, "10.77.0.3: it is not reachable");
+    assert_both_faults_are_listed(&bed);
 
     let bytes = save(&bed, 0);
     let file = incident_file(&bed, 0);
-    let modes =
-        shell(&bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*");
-    // The ring, the directory and its one incident are for their owner alone.
-    assert_eq!(modes, "600\n700\n600\n");
+    assert_recordings_are_private(&bed);
 
     let (account, page) = replay_to_account_and_page(&file);
     assert_identical_without_split_brain(&account);
     assert_last_outage_is_the_power_loss(&bed, &account, measured);
-    assert!(page.contains("\\u003cb>&x"), "the page lacks the escaped interface name");
-    assert!(!page.contains(MARKUP), "the page has unescaped markup");
+    assert_markup_is_escaped(&page);
     assert_secret_is_redacted(&bed, &file, &page);
     assert_scenario_has_both_faults(&file);
 
     drop(client);
-    for option in ["--html", "--into-scenario"] {
-        assert!(!replay(&file, &[option, "incident"]).ok(), "{option} accepts the recording as its output");
-        assert!(fs::read(&file).unwrap() == bytes, "{option} has overwritten the recording");
-    }
+    assert_replay_does_not_overwrite(&file, &bytes);
     bad_files_are_replayed_as_far_as_valid(&bytes, &file.with_file_name("bad"));
+}
+
+fn assert_both_faults_are_listed(bed: &Testbed) {
+    let list = standin(bed, 0, "incident list");
+    assert_contains(&list, "node 10.77.0.3 lost");
+    assert_contains(&list, "node 10.77.0.2 cut off");
+    // Node 2 has no power, so the command cannot ask it for its incidents.
+    assert_contains(&list, "10.77.0.3: it is not reachable");
+}
+
+/// The ring, the directory of incidents and its one file must be for their owner alone.
+fn assert_recordings_are_private(bed: &Testbed) {
+    let modes = shell(bed, 0, "cd /var/lib/standin; stat -c %a /run/standin/recording incidents incidents/*");
+    assert_eq!(modes, "600\n700\n600\n");
+}
+
+/// The page has [`MARKUP`] in JSON inside a script element, where `<` must be escaped.
+fn assert_markup_is_escaped(page: &str) {
+    assert!(page.contains("\\u003cb>&x"), "the page lacks the escaped interface name");
+    assert!(!page.contains(MARKUP), "the page has unescaped markup");
+}
+
+/// `replay` must refuse to write its output to the file that it reads, which is named `incident` and has this content.
+fn assert_replay_does_not_overwrite(file: &Path, content: &[u8]) {
+    for option in ["--html", "--into-scenario"] {
+        assert!(!replay(file, &[option, "incident"]).ok(), "{option} accepts the recording as its output");
+        assert!(fs::read(file).unwrap() == content, "{option} has overwritten the recording");
+    }
 }
 
 /// A configuration with [`SECRET`] in a check and a hook. The two addresses prefer nodes 1 and 2, and name [`MARKUP`].
@@ -224,13 +262,17 @@ fn replay_to_account_and_page(file: &Path) -> (Value, String) {
 }
 
 fn assert_identical_without_split_brain(account: &Value) {
+    /// Enough to show that the replay has compared more than a daemon's start.
+    const DECISIONS_MIN: u64 = 500;
+
     assert_eq!(account["identical"], true, "{account}");
     assert_eq!(account["problems"], json!([]));
 
     // Node 2 has no power, so its recording could not be collected.
     for host in [0, 1] {
         let recording = &account["hosts"][host]["recordings"][0];
-        assert!(recording["decisions"].as_u64() > Some(500), "{account}");
+        assert!(recording["decisions"].as_u64() > Some(DECISIONS_MIN), "{account}");
+        // The hosts' clocks were matched by the messages between them.
         assert_eq!(recording["aligned_by_messages"], true, "{account}");
     }
 
@@ -241,10 +283,12 @@ fn assert_identical_without_split_brain(account: &Value) {
 
 /// The last outage of the second address must begin on node 2, and last about the `measured` seconds.
 fn assert_last_outage_is_the_power_loss(bed: &Testbed, account: &Value, measured: f64) {
+    const TOLERANCE_SECONDS: f64 = 0.2;
+
     let outage = array(&account["addresses"][1]["outages"]).last().unwrap();
     let reported = seconds_between(&outage["from_us"], &outage["to_us"]);
     assert_unless_stalled(bed, outage["before"] == 2, &outage.to_string());
-    assert_in_time!((reported - measured).abs() < 0.2, "{measured} s: {outage}");
+    assert_in_time!((reported - measured).abs() < TOLERANCE_SECONDS, "{measured} s: {outage}");
 }
 
 /// The secret must be neither in the saved file, nor in the events that node 0 has stored, nor in any output of `replay`.
@@ -254,6 +298,7 @@ fn assert_secret_is_redacted(bed: &Testbed, file: &Path, page: &str) {
     assert!(trace.contains(" lease-lost "), "the trace has no log events");
     assert!(!trace.contains(SECRET));
 
+    // The states of nodes 0 and 1 at 8 s into the recording. They include the commands, which must be redacted.
     let states = replay(file, &["--state", "n0@8s", "--state", "n1@8s"]).out;
     assert_contains(&states, "[redacted ");
     assert!(!states.contains(SECRET));
@@ -262,7 +307,7 @@ fn assert_secret_is_redacted(bed: &Testbed, file: &Path, page: &str) {
     assert!(!String::from_utf8_lossy(&saved).contains(SECRET));
     assert!(!page.contains(SECRET));
 
-    let mut incidents = fs::read_dir(bed.folder(0).join("moves/incidents")).unwrap();
+    let mut incidents = fs::read_dir(state_directory(bed, 0).join("incidents")).unwrap();
     let stored = fs::read(incidents.next().unwrap().unwrap().path()).unwrap();
     for recording in [saved, stored] {
         let events = events_of(&recording);
@@ -271,6 +316,7 @@ fn assert_secret_is_redacted(bed: &Testbed, file: &Path, page: &str) {
     }
 }
 
+/// `--into-scenario` writes a script for the simulator and runs it. That must have the partition and the power loss.
 fn assert_scenario_has_both_faults(file: &Path) {
     let output = replay(file, &["--into-scenario", "incident.scn"]).out;
     let scenario = fs::read_to_string(file.with_file_name("incident.scn")).unwrap();
@@ -300,8 +346,9 @@ fn assert_replay(path: &Path, arguments: &[&str], expected: Expected) {
 
 /// Damages a valid file in several ways, and replays each result from `path`.
 fn bad_files_are_replayed_as_far_as_valid(valid: &[u8], path: &Path) {
-    // The cut must end inside a record.
-    let truncated = &valid[..valid.len() - 13];
+    // Any number will do for which the file ends inside a record.
+    let missing_bytes = 13;
+    let truncated = &valid[..valid.len() - missing_bytes];
     fs::write(path, truncated).unwrap();
     assert_replay(
         path,
@@ -311,27 +358,35 @@ fn bad_files_are_replayed_as_far_as_valid(valid: &[u8], path: &Path) {
 
     let mut flipped = valid.to_vec();
     // The first quarter ends inside the first of the two recordings, which is node 0's.
-    flipped[valid.len() / 4] ^= 4;
+    let any_bit = 0b100;
+    flipped[valid.len() / 4] ^= any_bit;
     fs::write(path, flipped).unwrap();
     let message = "in the recording of 10.77.0.1: ";
     assert_replay(path, &[], Expected { status: BAD_DATA, message, is_replayed: true });
 
+    // `installation` identifies the cluster.
     let other_cluster = with_header(valid, |header| header.installation += 1);
     fs::write(path, [valid, &other_cluster].concat()).unwrap();
     assert_replay(path, &[], Expected { status: BAD_DATA, message: "another cluster", is_replayed: true });
 
+    // `sources` identifies the code that has made the recording.
     let other_build = with_header(valid, |header| header.sources = "0".into());
     fs::write(path, other_build).unwrap();
     let message = "recorded by another build";
     assert_replay(path, &[], Expected { status: BAD_DATA, message, is_replayed: false });
     assert_replay(path, &["--other-build"], Expected { status: 0, message, is_replayed: true });
 
+    // The first record with a fair amount of encoded decisions loses them, so the replay makes some that were not recorded.
     let decisions_dropped = rewritten(valid, |record| {
         let has_decisions = matches!(record, Record::Decisions(decisions) if decisions.len() > 12);
         has_decisions.then_some(Record::Decisions(&[]))
     });
     fs::write(path, decisions_dropped).unwrap();
-    assert_replay(path, &[], Expected { status: 1, message: "a decision differs", is_replayed: false });
+    assert_replay(
+        path,
+        &[],
+        Expected { status: DECISION_DIFFERS, message: "a decision differs", is_replayed: false },
+    );
 
     fs::write(path, "nodes = []").unwrap();
     assert_replay(path, &[], Expected { status: BAD_DATA, message: "not a recording", is_replayed: false });
@@ -353,8 +408,16 @@ fn named_nodes() -> String {
     format!("nodes = {{ web1 = '{web1}', web2 = '{web2}', web3 = '{web3}' }}\n{LONG_LEASES}")
 }
 
+/// One address that prefers web1, then web2, and does not fail back during a test. The check hangs once `/run/hangs` exists.
+fn config_for_failover(address: Ipv4Addr) -> String {
+    let placement = "prefer = ['web1', 'web2']\n[placement]\nreturn-home-after = '10m'\n";
+    let check = "[[check]]\nname = 'web'\ncommand = '[ ! -e /run/hangs ] || sleep 60'\nevery = '300ms'\ntimeout = '1500ms'\n";
+    named_nodes() + &section(&address) + placement + check
+}
+
 /// A failure of web1, and the words with which it must be reported.
 struct Failure {
+    /// Names the test's network namespaces and directory.
     testbed_name: &'static str,
     inject: fn(&mut Testbed),
     /// Runs after the failover, before the recordings are collected.
@@ -372,12 +435,14 @@ fn compare_downtimes(failure: &Failure) {
     const EARLY: f64 = 0.7;
     /// How many seconds less they may report.
     const LATE: f64 = 0.3;
+    /// How many seconds less than `standin why` a replay may report, because the figures are rounded.
+    const ROUNDING: f64 = 0.002;
+    /// How many seconds more. A replay counts from when the last heartbeat was sent, and web2 from when it read that.
+    const DELIVERY: f64 = 0.05;
 
     let Some(mut bed) = hosts(failure.testbed_name, NODES) else { return };
     let address = bed.addresses()[0];
-    let rest = "prefer = ['web1', 'web2']\n[placement]\nreturn-home-after = '10m'\n[[check]]\nname = 'web'\n\
-                command = '[ ! -e /run/hangs ] || sleep 60'\nevery = '300ms'\ntimeout = '1500ms'\n";
-    write(&bed, &(named_nodes() + &section(&address) + rest));
+    write(&bed, &config_for_failover(address));
     let client = Client::asking(&bed, &[address]).unwrap();
     bed.start_all().unwrap();
     wait_out_start_up(&bed, &ALL);
@@ -405,9 +470,8 @@ fn compare_downtimes(failure: &Failure) {
     let figures = format!("client {measured:.3} s, why {why} s, replay {replayed} s: {outage}");
     println!("{figures}");
     assert_page_shows_outage(&page, outage, failure.title, &figures);
-    assert!(replayed > why - 0.002, "{figures}");
-    // A replay counts from when the last heartbeat was sent, and web2 from when it read that.
-    assert_in_time!(replayed < why + 0.05, "{figures}");
+    assert!(replayed > why - ROUNDING, "{figures}");
+    assert_in_time!(replayed < why + DELIVERY, "{figures}");
     let tolerated = (-LATE - injection)..(EARLY + injection);
     assert_in_time!(tolerated.contains(&(why - measured)), "{figures}");
 }
@@ -418,8 +482,11 @@ fn last_move(bed: &Testbed, address: Ipv4Addr) -> Value {
     array(&why["moves"]).last().cloned().unwrap_or_default()
 }
 
-/// The page must draw an outage of the account, and name the fault `title` as its cause.
+/// The page must draw an outage of the account, and name the fault `title` as its cause. `figures` is for failure messages.
 fn assert_page_shows_outage(page: &Value, outage: &Value, title: &str, figures: &str) {
+    /// How many seconds may lie between the start of the outage and the time that the page gives its cause.
+    const CAUSE_WITHIN: f64 = 2.0;
+
     let stretches = &page["stretches"];
     let is_drawn = array(stretches)
         .iter()
@@ -435,7 +502,10 @@ fn assert_page_shows_outage(page: &Value, outage: &Value, title: &str, figures: 
         .iter()
         .rfind(|fault| fault["text"].as_str().unwrap().eq_ignore_ascii_case(title))
         .unwrap();
-    assert_in_time!(seconds_between(&outage["from_us"], &cause["at"]).abs() < 2.0, "{figures}: {cause}");
+    assert_in_time!(
+        seconds_between(&outage["from_us"], &cause["at"]).abs() < CAUSE_WITHIN,
+        "{figures}: {cause}"
+    );
 }
 
 #[test]
@@ -452,18 +522,25 @@ fn downtime_of_a_hung_service_is_the_clients() {
     });
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cables {
+    PluggedIn,
+    Pulled,
+}
+
+fn set_cables_of_web1(bed: &Testbed, cables: Cables) {
+    for network in [Network::Private, Network::Public] {
+        bed.cable(0, network, cables == Cables::PluggedIn).unwrap();
+    }
+}
+
 #[test]
 fn downtime_of_a_pulled_cable_is_the_clients() {
     compare_downtimes(&Failure {
         testbed_name: "toml-pulled",
-        inject: |bed| {
-            // The last argument says whether the cable is plugged in.
-            bed.cable(0, Network::Private, false).unwrap();
-            bed.cable(0, Network::Public, false).unwrap();
-        },
+        inject: |bed| set_cables_of_web1(bed, Cables::Pulled),
         repair: |bed| {
-            bed.cable(0, Network::Private, true).unwrap();
-            bed.cable(0, Network::Public, true).unwrap();
+            set_cables_of_web1(bed, Cables::PluggedIn);
             wait_until_healthy(bed, &ALL);
         },
         title: "Cable pulled: web1",
@@ -592,17 +669,26 @@ fn a_crash_is_saved_by_the_next_start_and_full_file_systems_stop_only_the_record
 
 /// Configures `count` addresses. Only one of the three nodes exists, so it has no majority and adds none of them.
 fn configure_addresses(bed: &Testbed, count: usize) {
+    /// How many addresses each /24 gets, from .1 on.
+    const PER_SUBNET: usize = 250;
+
     let mut text = nodes_line(&ALL);
     for index in 0..count {
-        // 250 addresses in each /24, from .1 on.
-        let address = Ipv4Addr::from([10, 78, 1 + (index / 250) as u8, 1 + (index % 250) as u8]);
+        let address =
+            Ipv4Addr::from([10, 78, 1 + (index / PER_SUBNET) as u8, 1 + (index % PER_SUBNET) as u8]);
         text += &section(&address);
     }
     write(bed, &text);
 }
 
+/// The documented default of `recorder.ring-size`: 3 MiB, and 1 MiB more for every 1,000 addresses.
+const fn default_ring_mebibytes(addresses: u64) -> u64 {
+    3 + addresses / 1_000
+}
+
 /// Node 0 must have a ring of this size, with a recording that can be saved and replayed.
 fn assert_ring(bed: &Testbed, mebibytes: u64) {
+    // Only a running daemon answers with this field.
     shows(|| standin(bed, 0, "status --json"), "this_node");
     let size = shell(bed, 0, "stat -c %s /run/standin/recording");
     assert_eq!(size.trim(), (mebibytes << 20).to_string());
@@ -628,19 +714,19 @@ fn the_default_ring_follows_the_number_of_addresses_at_a_reload_and_a_start() {
     let Some(bed) = hosts("toml-ring", 1) else { return };
     configure_addresses(&bed, 1);
     bed.start(0).unwrap();
-    assert_ring(&bed, 3);
+    assert_ring(&bed, default_ring_mebibytes(1));
 
     // A reload grows the ring, but does not shrink it.
     for count in [5_000, 1_000] {
         configure_addresses(&bed, count);
         shell(&bed, 0, &format!("{STANDIN} reload"));
-        assert_ring(&bed, 8);
+        assert_ring(&bed, default_ring_mebibytes(5_000));
     }
 
     // A restart does.
     bed.stop(0).unwrap();
     bed.start(0).unwrap();
-    assert_ring(&bed, 4);
+    assert_ring(&bed, default_ring_mebibytes(1_000));
     assert!(!log(&bed, 0).contains("recorder-stopped"), "{}", log(&bed, 0));
 }
 
@@ -661,8 +747,8 @@ fn assert_old_incident_is_usable(bed: &Testbed) {
 fn the_state_directory_of_0_3_0_opens_and_its_incident_is_listed_saved_and_told() {
     let Some(bed) = hosts("toml-old-state", 1) else { return };
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/incidents/231268b9");
-    let state_directory = bed.folder(0).join("moves");
-    let copied = Command::new("cp").arg("-r").arg(sample.join("state/.")).arg(state_directory).status();
+    let copied =
+        Command::new("cp").arg("-r").arg(sample.join("state/.")).arg(state_directory(&bed, 0)).status();
     assert!(copied.unwrap().success());
     write(&bed, &fs::read_to_string(sample.join("standin.toml")).unwrap());
 
