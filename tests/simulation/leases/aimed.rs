@@ -6,15 +6,18 @@
 //!
 //! Times are in microseconds. `AIMED_TRACE=SEED` prints the trace of that seed.
 //!
-//! `World` (`world.rs`) simulates the nodes and their network. `strike` applies a fault now, `at` schedules an event, and
-//! `run` continues up to an absolute time, or until `twice` describes a split brain. `Fault::Move(address, node)` sets where
-//! the leader should place an address, `Fault::Restart(node, downtime)` restarts a daemon, and `Event::Reads(node, count)`
-//! gives a node a configuration without the last `count` nodes. `main.rs` reads `PLANS` to know which bugs are covered here.
+//! To add a plan, write a function from the faults below and list it in [`PLANS`], which also tells `main.rs` that the bug is
+//! covered. `World` simulates the nodes and their network. Its `run` continues up to an absolute time, or until it finds a
+//! split brain, which it describes in `twice`. Events at the same time happen in the order in which they were scheduled.
 //!
-//! The crate documentation of `standin_leases` defines the terms. In short: a lease needs *grants* from a majority, here two
-//! other voters, and each lasts about `TIMING.requested()`. When the leader's grant to a node runs out, it sends an *expiry
-//! query*, and *revokes* the node once a majority confirms. A node that starts grants and confirms nothing during its
-//! *start-up silence*.
+//! The protocol, in short:
+//!
+//! - Every node is a *voter*. A node may serve while it has a *lease*, which needs *grants* from a majority: here, from two
+//!   other voters. A grant lasts about [`grant_length`] after the heartbeat that requested it.
+//! - The leader sends each node an *assignment*: the addresses that it is to serve.
+//! - When the leader's grant to a node runs out, it sends an *expiry query*. A voter *confirms* it if its own grant has run out
+//!   too. Once a majority confirms, the leader *revokes* the node and reassigns its addresses.
+//! - A node that starts has forgotten its grants, so it grants and confirms nothing during its *start-up silence*.
 
 use standin_core::time::Duration;
 use standin_leases::timing::Timing;
@@ -22,7 +25,7 @@ use standin_leases::{Plant, Plants};
 
 use super::world::{Event, Fault, MS, World};
 
-/// Schedules faults in a cluster that has run for two seconds. The seed varies their timing.
+/// Schedules faults in a cluster that has run until [`FAULTS_BEGIN`]. The seed varies their timing.
 type Plan = fn(&mut World, seed: u64, Roles);
 
 /// Each bug, with the plan that finds it.
@@ -42,8 +45,23 @@ const ADDRESS: usize = 0;
 /// How many seeds each plan gets.
 const SEEDS: u64 = 400;
 
-/// With a longer fence, a lease has ended before two nodes can disagree much about it.
+/// By this time the cluster has a leader, and [`LOST`] serves the address.
+const FAULTS_BEGIN: u64 = 2_000 * MS;
+/// A plan must have caused its split brain by this time.
+const RUN_ENDS: u64 = 4_000 * MS;
+/// The length of a cut that only has to outlast the failover, which takes little more than one grant.
+const LONG_CUT: u64 = 1_000 * MS;
+/// The largest error of a clock's rate that the protocol tolerates, in millionths: 1 %.
+const DRIFT_MAX: i64 = 10_000;
+
+/// `FAST` has a heartbeat every 50 ms and a lease of 220 ms. The *fence* is the time that a node gets to remove its addresses
+/// after its lease. With a longer one, a lease has ended before two nodes can disagree much about it.
 const TIMING: Timing = Timing { fence: Duration::from_millis(20), ..Timing::FAST };
+
+/// The lease plus the fence: 240 ms.
+fn grant_length() -> u64 {
+    TIMING.requested().0
+}
 
 /// The four nodes other than [`LOST`]. The three followers are in ascending order.
 #[derive(Clone, Copy)]
@@ -54,7 +72,7 @@ pub(crate) struct Roles {
     third: usize,
 }
 
-/// When a cut begins, counted from now, and how long it lasts.
+/// When a fault begins, counted from now, and how long it lasts.
 #[derive(Clone, Copy)]
 struct Period {
     after: u64,
@@ -73,24 +91,46 @@ fn cut_one_way(world: &mut World, from: usize, to: usize, period: Period) {
     world.at(world.now + period.after, Event::Fault(fault));
 }
 
+/// Tells the leader to place [`ADDRESS`] on a node from now on.
+fn prefer_node(world: &mut World, node: usize) {
+    world.strike(Fault::Move(ADDRESS, node));
+}
+
+/// Kills a node's daemon now, and starts it again after `downtime`.
+fn restart_now(world: &mut World, node: usize, downtime: u64) {
+    world.strike(Fault::Restart(node, downtime));
+}
+
+/// Keeps a node's daemon down for a period, and then starts it again.
+fn restart_later(world: &mut World, node: usize, down: Period) {
+    world.at(world.now + down.after, Event::Fault(Fault::Restart(node, down.span)));
+}
+
+/// Has a node read, `after` this long, a configuration without the two nodes with the highest numbers.
+fn unconfigure_last_two_nodes(world: &mut World, node: usize, after: u64) {
+    let removed_nodes = 2;
+    world.at(world.now + after, Event::Reads(node, removed_nodes));
+}
+
 /// The lost node loses three voters at different times. It regains `first`, which has just confirmed its expiry, while the
 /// leader still waits for the confirmation of `second`. If `first` grants again, the lease outlives its revocation.
 fn return_during_expiry_query(world: &mut World, seed: u64, roles: Roles) {
     let Roles { leader, first, second, .. } = roles;
 
-    // A slow clock lengthens the lease, and fast clocks shorten the grants. Rates are in millionths, so this is the 1 %
-    // that the protocol tolerates.
-    world.set_clock_rate(LOST, -10_000);
+    // A slow clock lengthens the lease, and fast clocks shorten the grants.
+    world.set_clock_rate(LOST, -DRIFT_MAX);
     for voter in [leader, first, second] {
-        world.set_clock_rate(voter, 10_000);
+        world.set_clock_rate(voter, DRIFT_MAX);
     }
 
-    // The seeds step through both times by milliseconds: 40 values of the first for each value of the second.
-    let first_returns = TIMING.requested().0 + (seed % 40) * MS;
-    let second_leaves = (60 + (seed / 40) % 50) * MS;
-    cut(world, leader, LOST, Period { after: 0, span: 1_000 * MS });
+    // The window is narrow, so the seeds search for it. `first` returns up to 39 ms after its grant has run out.
+    // For each of those times, `second` leaves from 60 ms on, so that its grant is the last to run out.
+    let return_times = 40;
+    let first_returns = grant_length() + (seed % return_times) * MS;
+    let second_leaves = (60 + (seed / return_times) % 50) * MS;
+    cut(world, leader, LOST, Period { after: 0, span: LONG_CUT });
     cut(world, first, LOST, Period { after: 0, span: first_returns });
-    cut(world, second, LOST, Period { after: second_leaves, span: 1_000 * MS });
+    cut(world, second, LOST, Period { after: second_leaves, span: LONG_CUT });
 }
 
 /// The lost node and another are cut off together. If only live voters count, each side is a majority.
@@ -98,7 +138,7 @@ fn cut_off_two_nodes(world: &mut World, _seed: u64, roles: Roles) {
     let Roles { leader, first, second, third } = roles;
     for minority in [LOST, first] {
         for majority in [leader, second, third] {
-            cut(world, minority, majority, Period { after: 0, span: 1_000 * MS });
+            cut(world, minority, majority, Period { after: 0, span: LONG_CUT });
         }
     }
 }
@@ -110,23 +150,24 @@ fn assign_before_lease(world: &mut World, seed: u64, roles: Roles) {
 
     // It restarts and hears only the leader. That lasts beyond its start-up silence, during which it refuses the
     // assignment for another reason.
-    world.strike(Fault::Restart(LOST, 5 * MS));
+    restart_now(world, LOST, 5 * MS);
     let lost_at = 1_000 * MS;
     for follower in [first, second, third] {
         cut_one_way(world, follower, LOST, Period { after: 0, span: lost_at });
     }
 
     // Then it loses all nodes, and the leader sends an expiry query when its grant runs out.
-    let query_at = lost_at + TIMING.requested().0;
+    let query_at = lost_at + grant_length();
     for voter in [leader, third] {
-        cut(world, voter, LOST, Period { after: lost_at, span: 1_000 * MS });
+        cut(world, voter, LOST, Period { after: lost_at, span: LONG_CUT });
     }
 
     // It comes back to two voters 60 ms after the query. They should have confirmed the expiry but missed the revocation, so
     // they stop hearing the leader in between. The seeds move the start of that cut from 50 ms before the query to 49 ms after.
+    let returns_at = query_at + 60 * MS;
     let leader_unheard_at = query_at - 50 * MS + (seed % 100) * MS;
     for voter in [first, second] {
-        cut(world, voter, LOST, Period { after: lost_at, span: query_at - lost_at + 60 * MS });
+        cut(world, voter, LOST, Period { after: lost_at, span: returns_at - lost_at });
         cut_one_way(world, leader, voter, Period { after: leader_unheard_at, span: 250 * MS });
     }
 }
@@ -140,13 +181,12 @@ fn remove_two_voters(world: &mut World, _seed: u64, roles: Roles) {
     if leader > 1 {
         return;
     }
-    world.strike(Fault::Move(ADDRESS, 2));
+    prefer_node(world, 2);
 
     // The cut is shorter than a start-up silence. After that, the other nodes would adopt the new list and be its majority.
     let partition = Period { after: 100 * MS, span: 700 * MS };
-    let removed_nodes = 2;
     for minority in [leader, first] {
-        world.at(world.now + partition.after, Event::Reads(minority, removed_nodes));
+        unconfigure_last_two_nodes(world, minority, partition.after);
         for majority in [second, third, LOST] {
             cut(world, minority, majority, partition);
         }
@@ -157,21 +197,25 @@ fn remove_two_voters(world: &mut World, _seed: u64, roles: Roles) {
 /// start-up silence, that voter confirms the expiry while its forgotten grant is still running.
 fn restart_grantor(world: &mut World, seed: u64, roles: Roles) {
     let Roles { leader, first, third, .. } = roles;
+
+    // By then the grants of the leader and `third` have run out, and the leader waits for a third confirmation.
+    let earliest_restart = 500 * MS;
     for voter in [leader, third] {
-        cut(world, voter, LOST, Period { after: 0, span: 1_500 * MS });
+        cut(world, voter, LOST, Period { after: 0, span: earliest_restart + LONG_CUT });
     }
 
-    let restart_at = (500 + seed % 50) * MS;
-    cut(world, first, LOST, Period { after: restart_at, span: 1_000 * MS });
-    world.at(world.now + restart_at, Event::Fault(Fault::Restart(first, MS)));
+    // The seeds move the restart through one interval between heartbeats.
+    let restart_at = earliest_restart + (seed % 50) * MS;
+    cut(world, first, LOST, Period { after: restart_at, span: LONG_CUT });
+    restart_later(world, first, Period { after: restart_at, span: MS });
 }
 
-/// Runs a plan with one seed, and describes the split brain if there is one.
+/// Runs a plan with one seed and these bugs switched on, and describes the split brain if there is one.
 fn play(plan: Plan, seed: u64, plants: Plants) -> Option<String> {
     let mut world = World::new(seed, NODES, TIMING, plants);
-    world.strike(Fault::Move(ADDRESS, LOST));
+    prefer_node(&mut world, LOST);
     world.trace = std::env::var("AIMED_TRACE").is_ok_and(|traced| traced == seed.to_string());
-    world.run(2_000 * MS);
+    world.run(FAULTS_BEGIN);
 
     // The plans need a leader other than the lost node, so other seeds are skipped.
     let leader = world.leader().filter(|leader| *leader != LOST)?;
@@ -179,7 +223,7 @@ fn play(plan: Plan, seed: u64, plants: Plants) -> Option<String> {
     let [first, second, third] = followers.try_into().expect("three are left");
 
     plan(&mut world, seed, Roles { leader, first, second, third });
-    world.run(4_000 * MS);
+    world.run(RUN_ENDS);
     world.twice
 }
 
