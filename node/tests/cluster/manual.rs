@@ -376,9 +376,10 @@ impl Reader {
 
     fn run_on_terminal(&self, block: &str, expected: &str, normalised: fn(&str) -> String) {
         let (place, commands) = block.split_once('\n').unwrap();
-        let commands = commands.trim().replace('\'', r"'\''");
+        let commands = format!("set -e; stty cols 80; {}", commands.trim());
+        let quoted = shlex::try_quote(&commands).expect("the manual has no NUL byte");
         let script = "NO_COLOR=1 PAGER=cat SHELL=/bin/sh script -qec";
-        let on_terminal = format!("{script} 'set -e; stty cols 80; {commands}' /dev/null </dev/null");
+        let on_terminal = format!("{script} {quoted} /dev/null </dev/null");
         self.run_with(&format!("{place}\n{on_terminal}"), Some(expected), normalised);
     }
 
