@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::{env, fs};
+use std::{env, fs, io};
+
+use tempfile::NamedTempFile;
 
 use crate::build;
 use crate::failure::Failure;
@@ -51,10 +53,16 @@ fn build_release(root: &Path, programs: &Path) -> Result<(), String> {
     })?;
     // The daemon comes last, and whole: it marks the release as built.
     for name in ["standin", "standind"] {
-        let partial = programs.join(name).with_extension("partial");
-        fs::copy(daemon.with_file_name(name), &partial)
-            .and_then(|_| fs::rename(partial, programs.join(name)))
+        copy_atomically(&daemon.with_file_name(name), programs, name)
             .map_err(|error| format!("{name}: {error}"))?;
     }
     fs::remove_dir_all(&source).map_err(|error| format!("{}: {error}", source.display()))
+}
+
+/// Copies a program with its mode into a directory, where it gets its name only once it is complete.
+fn copy_atomically(program: &Path, directory: &Path, name: &str) -> io::Result<()> {
+    // This closes the file: a program that is open for writing cannot be run.
+    let partial = NamedTempFile::new_in(directory)?.into_temp_path();
+    fs::copy(program, &partial)?;
+    Ok(partial.persist(directory.join(name))?)
 }

@@ -1,8 +1,8 @@
 //! A testbed that several faults use at once: its configuration, and a service manager for its daemons.
 
 use std::fs;
+use std::io::{self, Write as _};
 use std::ops::Range;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard};
@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use standin_testbed::{CommandOutput, Network, Options, Program, Result, Testbed, comes_true};
+use tempfile::NamedTempFile;
 
 use super::journal::Journal;
 use super::{Args, audit, ensure, error};
@@ -207,16 +208,18 @@ impl<'a> Cluster<'a> {
             }
         }
         let keys = config.keys.iter().map(|key| format!("{key:032x}{:032x}\n", !key)).collect();
-        let new = self.bed().folder(node).join("etc/new");
-        let write = |(name, text): (&str, String)| {
-            fs::write(&new, text)?;
-            fs::set_permissions(&new, fs::Permissions::from_mode(0o600))?;
-            fs::rename(&new, new.with_file_name(name))
+        let directory = self.bed().folder(node).join("etc");
+        let write = |(name, text): (&str, String)| -> io::Result<()> {
+            // It has the mode 0600, which a key file needs.
+            let mut new = NamedTempFile::new_in(&directory)?;
+            new.write_all(text.as_bytes())?;
+            new.persist(directory.join(name))?;
+            Ok(())
         };
         [("key", keys), ("standin.toml", text)]
             .into_iter()
             .try_for_each(write)
-            .map_err(at(&new))
+            .map_err(at(&directory))
             .map_err(error)
     }
 
