@@ -9,7 +9,7 @@ use standin_base::text::{Piece, Problems, decode_strictly};
 
 pub use super::files::{FOLDER, scenarios};
 use super::json::tell;
-use super::parse::{SIZE_MAX, ScenarioOf, parse, protocol, title};
+use super::parse::{SIZE_MAX, ScenarioOf, check_size, parse, protocol, title};
 pub use super::report::Report;
 use super::report::{default_protocol_note, ended, report_on};
 use super::series;
@@ -255,12 +255,15 @@ fn protocol_of(file: &Path, text: &str, protocols: &[Protocol]) -> Option<Protoc
     }
 }
 
-/// A file's text, up to just over what a scenario may have.
+/// A file's text, unless it is too long for a scenario.
 fn read(file: &Path) -> Result<String, (u8, String)> {
     let mut bytes = Vec::new();
     fs::File::open(file)
         .and_then(|open| open.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes))
         .map_err(|why| (REFUSED, format!("{}: {why}\n", file.display())))?;
+
+    // The size comes first: the limit may have cut a character in two, which would be reported as a wrong encoding.
+    check_size(&bytes).map_err(|problems| (REFUSED, format!("{}:{problems}\n", file.display())))?;
     let text =
         decode_strictly(&bytes).map_err(|problem| (REFUSED, format!("{}:{problem}\n", file.display())))?;
     Ok(text.to_owned())
@@ -273,6 +276,16 @@ mod tests {
     use super::*;
     use crate::scenario::snapshot::Form;
     use crate::test_protocol::TickerKit;
+
+    #[test]
+    fn a_long_file_is_refused_for_its_size_even_if_the_limit_cuts_a_character() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "é".repeat(SIZE_MAX)).unwrap();
+
+        let (_, message) = read(file.path()).unwrap_err();
+
+        assert!(message.contains(":1:1: this is too long for a scenario"), "{message}");
+    }
 
     #[test]
     fn a_report_tells_expectations_trace_and_hash() {

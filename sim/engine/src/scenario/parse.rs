@@ -50,12 +50,18 @@ pub(crate) fn needs_its_seed<K: Kit>(text: &str) -> bool {
     parse_variants::<K>(text).is_ok_and(|(_, variants)| variants.needs_its_seed)
 }
 
+/// Refuses more than [`SIZE_MAX`] bytes.
+pub(super) fn check_size(bytes: &[u8]) -> Result<(), Problems> {
+    if bytes.len() > SIZE_MAX {
+        return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
+    }
+    Ok(())
+}
+
 /// Reads a scenario's first run, and how the others differ from it.
 #[inline(never)]
 pub(super) fn parse_variants<K: Kit>(text: &str) -> Result<(ScenarioOf<K>, Variants<'_>), Problems> {
-    if text.len() > SIZE_MAX {
-        return Err(BEGINNING.problem("this is too long for a scenario", "at most 1 MiB").into());
-    }
+    check_size(text.as_bytes())?;
     let mut reader = Reader::<K>::new(title(text));
     for statement in statements(text) {
         let words: Vec<_> = statement.words().collect();
