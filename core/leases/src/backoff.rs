@@ -219,6 +219,7 @@ mod tests {
     use alloc::vec::Vec;
 
     use super::*;
+    use crate::grants::{GrantRequest, HeartbeatId};
     use crate::message::Message;
     use crate::timing::Timing;
     use crate::{Config, Input, Member, Plants};
@@ -267,7 +268,11 @@ mod tests {
     fn receive_grants(leases: &mut Leases, now: Instant, nodes: u32, number: u64) {
         for peer in (1..nodes).map(Member) {
             // The peer's first incarnation sends the heartbeat, and `true` makes it eligible for a grant.
-            leases.grants.request(now, peer, (1, number), Timing::NORMAL.requested(), true);
+            let heartbeat = HeartbeatId { incarnation: 1, number };
+            let length = Timing::NORMAL.requested();
+            leases
+                .grants
+                .grant_or_deny(now, GrantRequest { from: peer, heartbeat, length, is_eligible: true });
             let grant = Message::Grant { number, incarnation: 1, term: leases.term(), known_digest: 0 };
             leases.handle(now, Input::Received(peer, grant), &mut Vec::new());
         }

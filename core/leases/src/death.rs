@@ -24,7 +24,7 @@
 //! - `grants` (`grants.rs`): for each peer, until when this node has committed itself not to declare its lease expired.
 //! - `peers` and `pair.mutual_at`: when a peer was last heard, and when the other node of a pair last showed that it
 //!   hears this one. The *peer timeout* of a pair counts from these.
-//! - `lead` (`leading.rs`): runs a round of the leader, and does nothing on other nodes.
+//! - `poll_leader` (`leading.rs`): runs a round of the leader, and does nothing on other nodes.
 
 use alloc::vec::Vec;
 
@@ -47,7 +47,7 @@ impl Leases {
 
     /// Whether this node has accepted the death notice of this incarnation of `member`, and has granted no later one.
     pub fn is_dead(&self, member: Member, incarnation: u64) -> bool {
-        self.grants.is_dead(member) && self.grants.incarnation(member) == incarnation
+        self.grants.is_dead(member) && self.grants.latest_granted(member).incarnation == incarnation
     }
 
     /// Handles the notice that an incarnation of `node` has died. It may come from that node's guard, or from any
@@ -79,7 +79,7 @@ impl Leases {
             out.push(Effect::SendAll(death_notice_of(node, incarnation)));
         }
         // The leader's own grant has just ended, so it can begin to revoke the node without waiting for its timer.
-        self.lead(now, out);
+        self.poll_leader(now, out);
     }
 }
 

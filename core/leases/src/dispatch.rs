@@ -33,10 +33,11 @@ use alloc::vec::Vec;
 
 use standin_base::time::{Duration, Instant};
 
-use super::election::Round;
+use super::election::{Ballot, Round};
 use super::heartbeat::{DENIAL, Heartbeat, NO_INCARNATION};
 use super::holdings::Assignment;
 use super::message::{Message, Term};
+use super::quarantine::Knowledge;
 use super::timing::SUSPENSION_MAX;
 use super::{Effect, Leases, Member, Mode, Plant};
 
@@ -127,16 +128,23 @@ impl Leases {
             Message::Candidate { term, is_binding, reaches } => {
                 // The election needs this node to have a lease, and the candidate is evidently there to grant one.
                 self.retry_soon(now);
-                self.on_vote_request(now, from, (term, Round::from_flag(is_binding)), reaches, out);
+                let ballot = Ballot { term, round: Round::from_flag(is_binding) };
+                self.on_vote_request(now, from, ballot, reaches, out);
             }
             Message::Vote { term, is_binding, ref report } => {
                 // A new leader builds on the reports in its votes, so a vote is useless without its address lists.
                 if let Some(report) = self.peers.resolve_lists(from, report.clone()) {
-                    self.on_vote(now, from, (term, Round::from_flag(is_binding)), report, out);
+                    let ballot = Ballot { term, round: Round::from_flag(is_binding) };
+                    self.on_vote(now, from, ballot, report, out);
                 }
             }
             Message::Resigned { term, successor } => self.election.on_resignation(term, successor),
-            Message::ServedElsewhere { by_sender } => self.defer_to_foreign_list(now, by_sender),
+            Message::ServedElsewhere { by_sender: true } => {
+                self.defer_to_foreign_list(now, Knowledge::FirstHand);
+            }
+            Message::ServedElsewhere { by_sender: false } => {
+                self.defer_to_foreign_list(now, Knowledge::Indirect);
+            }
             Message::Assignment { term, incarnation, granted_heartbeat, number, ref addresses } => {
                 let addresses = addresses.clone();
                 let assignment = Assignment { term, incarnation, granted_heartbeat, number, addresses };
@@ -246,7 +254,10 @@ impl Leases {
         self.observe_term(term);
 
         // Only one revocation is stored for each node, so one of another incarnation must not replace it.
-        if term == self.term() && self.is_other_voter(node) && self.grants.incarnation(node) == incarnation {
+        if term == self.term()
+            && self.is_other_voter(node)
+            && self.grants.latest_granted(node).incarnation == incarnation
+        {
             self.grants.revoke(node, incarnation);
         }
     }
@@ -295,9 +306,9 @@ impl Leases {
 
         let has_majority = leader.record_confirmation(now, from, node, number, self.voters.quorum());
         if has_majority {
-            // The revocation frees the node's addresses, and the leader's round (`lead`) assigns them to others.
+            // The revocation frees the node's addresses, and the leader's round (`poll_leader`) assigns them to others.
             leader.revoke(now, node, &mut self.grants, out);
-            self.lead(now, out);
+            self.poll_leader(now, out);
         }
     }
 }

@@ -27,7 +27,7 @@
 //! - `external.is_active()`: whether CTDB's own mechanism places the addresses, so that there is no leader.
 //! - `partner()` and `apart_at()` (`admission.rs`): the other node of a *pair*, in which either is a quorum, and when it
 //!   counts as lost. `partner()` is `None` in a pair without admission, which uses `peer_timeout()` instead.
-//! - `lead` (`leading.rs`): runs a round of the leader.
+//! - `poll_leader` (`leading.rs`): runs a round of the leader.
 //!
 //! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
@@ -118,6 +118,13 @@ pub(super) enum Round {
     PreVote,
     /// Each voter adopts the candidate's term, and gives no other vote until this one has expired.
     Vote,
+}
+
+/// What a candidate asks for, and what a vote answers: one round of the election for one term.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ballot {
+    pub(super) term: Term,
+    pub(super) round: Round,
 }
 
 impl Round {
@@ -219,7 +226,8 @@ impl Leases {
             return true;
         }
 
-        let has_new_incarnation = self.grants.incarnation(last_leader) > self.term().incarnation;
+        let has_new_incarnation =
+            self.grants.latest_granted(last_leader).incarnation > self.term().incarnation;
         let has_no_lease = self.report_of(last_leader).is_some_and(|report| !report.leased);
         has_new_incarnation || has_no_lease || !self.is_in_contact_with_leader(now)
     }
@@ -373,13 +381,15 @@ impl Leases {
         &mut self,
         now: Instant,
         from: Member,
-        (term, round): (Term, Round),
+        ballot: Ballot,
         report: Report,
         out: &mut Vec<Effect>,
     ) {
+        let Ballot { term, round } = ballot;
+
         // A repeated campaign can reuse its term, so a vote may be of any age. A voter that has restarted since has
         // forgotten it, and may have accepted addresses from the former leader.
-        if report.incarnation < self.grants.incarnation(from) {
+        if report.incarnation < self.grants.latest_granted(from).incarnation {
             return;
         }
 
@@ -387,7 +397,7 @@ impl Leases {
             // A vote beyond the quorum still delivers the voter's report, which the leader is waiting for.
             Role::Leader(leader) if round == Round::Vote && leader.leads_term(term) => {
                 leader.record_report(from, &report);
-                self.lead(now, out);
+                self.poll_leader(now, out);
             }
             Role::Candidate(campaign)
                 if campaign.term == term && campaign.round == round && campaign.is_open(now) =>
@@ -451,7 +461,7 @@ impl Leases {
 
         // The caller computes the first placement when this counter changes.
         self.offers_changed += 1;
-        self.lead(now, out);
+        self.poll_leader(now, out);
     }
 }
 
@@ -463,15 +473,16 @@ impl Leases {
         &mut self,
         now: Instant,
         from: Member,
-        (term, round): (Term, Round),
+        ballot: Ballot,
         candidate_reach: u32,
         out: &mut Vec<Effect>,
     ) {
+        let Ballot { term, round } = ballot;
+
         if term <= self.term() {
-            // The candidate's term is outdated. No message refuses a vote, so `reply` sends a `Grant` that grants nothing: the
-            // zeros are `DENIAL` as the heartbeat's number, and `NO_INCARNATION` (`heartbeat.rs`). Every `Grant` carries its
-            // sender's term, which the candidate adopts in `dispatch.rs`, so that its next campaign is for a later one.
-            self.reply(from, 0, 0, out);
+            // The candidate's term is outdated. No message refuses a vote, but the candidate adopts the term in this reply, so
+            // that its next campaign is for a later one.
+            self.send_term_and_digest(from, out);
             return;
         }
 
@@ -686,6 +697,7 @@ impl Election {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::grants::{GrantRequest, HeartbeatId};
     use crate::timing::Timing;
     use crate::{Config, Input, Plants};
 
@@ -711,16 +723,20 @@ mod tests {
         // The candidate has granted a heartbeat of the voter's second incarnation.
         let mut candidate = one_of_three(Member(0), 1);
         // `(2, 1)` is that incarnation and the heartbeat's number, and `true` makes the voter eligible.
-        candidate.grants.request(now, voter, (2, 1), Timing::NORMAL.requested(), true);
+        let heartbeat = HeartbeatId { incarnation: 2, number: 1 };
+        let length = Timing::NORMAL.requested();
+        candidate
+            .grants
+            .grant_or_deny(now, GrantRequest { from: voter, heartbeat, length, is_eligible: true });
         candidate.campaign(now, Round::Vote, &mut out);
         let term = candidate.election.own_term().unwrap();
 
         let before_restart = one_of_three(voter, 1).report(now);
-        candidate.on_vote(now, voter, (term, Round::Vote), before_restart, &mut out);
+        candidate.on_vote(now, voter, Ballot { term, round: Round::Vote }, before_restart, &mut out);
         assert_ne!(candidate.term(), term, "the vote of the first incarnation is ignored");
 
         let after_restart = one_of_three(voter, 2).report(now);
-        candidate.on_vote(now, voter, (term, Round::Vote), after_restart, &mut out);
+        candidate.on_vote(now, voter, Ballot { term, round: Round::Vote }, after_restart, &mut out);
         assert_eq!(candidate.term(), term, "the vote of the second incarnation wins the election");
     }
 

@@ -71,7 +71,7 @@ impl Leases {
         let switches_to_leases = has_mode_changed && !is_external;
         let loses_addresses = switches_to_leases && self.others_have_switched_first(now, &held);
         // The addresses are adopted even if they are lost, so that the new incarnation reports them as being released.
-        self.holdings.adopt(held, has_mode_changed);
+        self.holdings.adopt_external(held, has_mode_changed);
 
         if loses_addresses {
             // The caller releases the addresses itself, so it needs no effects for that.

@@ -42,49 +42,60 @@ use alloc::vec::Vec;
 
 use standin_base::time::Instant;
 
+use super::grants::HeartbeatId;
 use super::message::{Message, Report};
+use super::quarantine::Knowledge;
 use super::timing::{EXTERNAL_GRANT, with_drift};
 use super::{Effect, Leases, Member, Plant};
 
+/// A message from a node that uses another voter list than this node.
+#[derive(Clone, Copy, Debug)]
+pub struct ForeignMessage<'a> {
+    /// The sender's number in this node's list, if it has one.
+    pub from: Option<Member>,
+    /// What it has sent.
+    pub message: &'a Message,
+    /// Whether the caller ranks this node's list above the sender's. If both nodes hold the same address, after a
+    /// simultaneous start or a healed partition, the one with the lower list yields.
+    pub own_list_prevails: bool,
+}
+
 impl Leases {
     /// Handles a message from a node with a foreign voter list, and returns the reply.
-    ///
-    /// `from` is the sender's number in this node's list, if it has one. If both nodes hold the same address, after a
-    /// simultaneous start or a healed partition, one must yield: `prevails` is whether the caller ranks this node's list
-    /// above the sender's.
     pub fn handle_foreign(
         &mut self,
         now: Instant,
-        (from, message): (Option<Member>, &Message),
-        prevails: bool,
+        foreign: ForeignMessage<'_>,
         out: &mut Vec<Effect>,
     ) -> Option<Message> {
+        let ForeignMessage { from, message, own_list_prevails } = foreign;
+
         // As for any message, an expired lease ends first.
         self.poll_lease(now, out);
 
         match message {
             Message::Heartbeat { requested, number, report, .. } => {
                 // A delayed heartbeat may name addresses that its sender has released since.
-                let is_stale =
-                    from.is_some_and(|from| self.grants.is_superseded(from, (report.incarnation, *number)));
+                let heartbeat = HeartbeatId { incarnation: report.incarnation, number: *number };
+                let is_stale = from.is_some_and(|from| self.grants.is_stale_heartbeat(from, heartbeat));
                 // Addresses that an external mechanism has placed are not held under a lease.
                 let is_external = *requested >= EXTERNAL_GRANT;
                 if is_stale || is_external {
                     return None;
                 }
-                self.handle_foreign_heartbeat(now, from, report, prevails, out)
+                self.handle_foreign_heartbeat(now, from, report, own_list_prevails, out)
             }
             Message::Revoked { incarnation } => {
                 // Rule 3: the other node has found an address on both, and has decided against this one.
                 let is_for_own_lease = *incarnation == self.incarnation && self.lease.is_held();
                 // The planted bug never obeys.
-                if is_for_own_lease && !prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
+                if is_for_own_lease && !own_list_prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
                     self.yield_to_foreign_list(now, out);
                 }
                 None
             }
             Message::ServedElsewhere { by_sender: true } => {
-                self.defer_first_hand(now);
+                self.defer_to_foreign_list(now, Knowledge::FirstHand);
                 None
             }
             // A second-hand warning counts only among nodes with the same list, like all messages of the protocol.
@@ -108,7 +119,7 @@ impl Leases {
         now: Instant,
         from: Option<Member>,
         report: &Report,
-        prevails: bool,
+        own_list_prevails: bool,
         out: &mut Vec<Effect>,
     ) -> Option<Message> {
         // Rule 3: if both nodes hold an address, one of them releases everything.
@@ -116,7 +127,7 @@ impl Leases {
             && !self.is_switching_lists(now, from, report)
             && self.holdings.overlaps(&report.lists().holds);
         if is_conflict {
-            if prevails {
+            if own_list_prevails {
                 return Some(Message::Revoked { incarnation: report.incarnation });
             }
             self.yield_to_foreign_list(now, out);
@@ -129,7 +140,7 @@ impl Leases {
             None => report.leased,
         };
         if sender_serves {
-            self.defer_first_hand(now);
+            self.defer_to_foreign_list(now, Knowledge::FirstHand);
         }
 
         // This is evaluated last, because the node may just have yielded or deferred, and must then warn nobody.
@@ -162,15 +173,14 @@ impl Leases {
         if self.lease.is_held() && may_serve {
             self.yield_to_foreign_list(now, out);
         }
-        self.defer_first_hand(now);
+        self.defer_to_foreign_list(now, Knowledge::FirstHand);
     }
 
     /// Begins the start-up silence again, if it still lasts.
     pub fn prolong_silence(&mut self, now: Instant) {
         if self.quarantine.is_starting(now, &self.timing) {
             // This node has not seen a foreign list serve, so it has no warning to pass on.
-            let first_hand = false;
-            self.quarantine.defer(now, &self.timing, first_hand);
+            self.quarantine.defer(now, &self.timing, Knowledge::Indirect);
         }
     }
 
@@ -187,21 +197,14 @@ impl Leases {
         }
     }
 
-    /// Extends the silence, because nodes with a foreign list are serving. `first_hand` is false if a node with this node's
-    /// list has only passed that on.
-    pub(super) fn defer_to_foreign_list(&mut self, now: Instant, first_hand: bool) {
+    /// Extends the silence, because nodes with a foreign list are serving.
+    pub(super) fn defer_to_foreign_list(&mut self, now: Instant, knowledge: Knowledge) {
         // An established lease holder does not defer: the other side does, or rule 3 decides.
         let is_established = self.lease.is_held() && !self.is_quarantined(now);
         if is_established || self.external.is_active() {
             return;
         }
-        self.quarantine.defer(now, &self.timing, first_hand);
-    }
-
-    /// Extends the silence, because this node itself has learnt that nodes with a foreign list are serving.
-    fn defer_first_hand(&mut self, now: Instant) {
-        let first_hand = true;
-        self.defer_to_foreign_list(now, first_hand);
+        self.quarantine.defer(now, &self.timing, knowledge);
     }
 
     /// Releases all addresses, starts a new incarnation, and begins the start-up silence again.

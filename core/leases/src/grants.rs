@@ -16,7 +16,7 @@
 //!
 //! This file only keeps the records, and sends nothing. These files change them:
 //!
-//! - `heartbeat.rs` calls `request` for each heartbeat that it answers, and `reinstate` in a *pair*, where either of two
+//! - `heartbeat.rs` calls `grant_or_deny` for each heartbeat that it answers, and `reinstate` in a *pair*, where either of two
 //!   voters is a quorum (the *two-node rule*).
 //! - `dispatch.rs` and `leader.rs` call `suspend` when they confirm an expiry, and `revoke` once a majority has confirmed
 //!   it.
@@ -35,9 +35,24 @@ use super::Member;
 use super::relative::{Count, Renumber, Shift};
 use super::timing::{EXTERNAL_GRANT, with_drift};
 
-/// The sender's incarnation and the number of a heartbeat. Of two heartbeats of one node, the later compares as
-/// greater.
-type HeartbeatId = (u64, u64);
+/// Identifies a heartbeat of one node. The later of two compares as greater, which depends on the order of the fields.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct HeartbeatId {
+    pub(super) incarnation: u64,
+    pub(super) number: u64,
+}
+
+/// A heartbeat's request for a grant.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct GrantRequest {
+    pub(super) from: Member,
+    pub(super) heartbeat: HeartbeatId,
+    /// The length of the grant, without the margin for clock drift.
+    pub(super) length: Duration,
+    /// False if the caller has a reason of its own to deny the grant. The sender then still learns if its incarnation is
+    /// revoked or superseded.
+    pub(super) is_eligible: bool,
+}
 
 /// What this node has granted to one peer.
 ///
@@ -66,7 +81,7 @@ struct Grant {
 
 impl Grant {
     const fn latest_heartbeat(&self) -> HeartbeatId {
-        (self.incarnation, self.number)
+        HeartbeatId { incarnation: self.incarnation, number: self.number }
     }
 }
 
@@ -96,19 +111,11 @@ pub(super) enum Verdict {
 
 /// Giving, ending and refusing grants.
 impl Grants {
-    /// Decides on a heartbeat that requests a grant of this length, and records the grant if it is given.
-    ///
-    /// `is_eligible` is false if the caller has a reason of its own to deny the grant. The sender then still learns if
-    /// its incarnation is revoked or superseded.
-    pub(super) fn request(
-        &mut self,
-        now: Instant,
-        from: Member,
-        heartbeat: HeartbeatId,
-        length: Duration,
-        is_eligible: bool,
-    ) -> Verdict {
-        let (incarnation, number) = heartbeat;
+    /// Decides on a request, and records the grant if it is given.
+    pub(super) fn grant_or_deny(&mut self, now: Instant, request: GrantRequest) -> Verdict {
+        let GrantRequest { from, heartbeat, length, is_eligible } = request;
+        let HeartbeatId { incarnation, number } = heartbeat;
+
         // The order of the checks matters. A sender learns that its incarnation is over even while it is denied, and a
         // suspended one does not get `Reordered`, which is answered with a grant.
         if self.is_revoked(from, incarnation) {
@@ -152,7 +159,7 @@ impl Grants {
 
     /// Refuses all further heartbeats of an incarnation of `member`.
     pub(super) fn revoke(&mut self, member: Member, incarnation: u64) {
-        // One entry per node is enough, because `request` refuses earlier incarnations as superseded.
+        // One entry per node is enough, because `grant_or_deny` refuses earlier incarnations as superseded.
         self.revoked.retain(|(node, _)| *node != member);
         self.revoked.insert((member, incarnation));
     }
@@ -219,21 +226,14 @@ impl Grants {
         self.members.values().map(|grant| grant.expiry).max().unwrap_or(Instant::START)
     }
 
-    /// The number of the latest granted heartbeat of `member`; 0 if there is none.
-    pub(super) fn number(&self, member: Member) -> u64 {
-        self.members.get(&member).map_or(0, |grant| grant.number)
-    }
-
-    /// The latest incarnation of `member` that was given a grant; 0 if there is none.
-    pub(super) fn incarnation(&self, member: Member) -> u64 {
-        self.members.get(&member).map_or(0, |grant| grant.incarnation)
+    /// The latest granted heartbeat of `member`. If there is none, the result precedes every heartbeat.
+    pub(super) fn latest_granted(&self, member: Member) -> HeartbeatId {
+        self.members.get(&member).map_or_default(Grant::latest_heartbeat)
     }
 
     /// Whether a heartbeat of `member` is out of date: a later one was granted, or its incarnation was revoked.
-    pub(super) fn is_superseded(&self, member: Member, heartbeat: HeartbeatId) -> bool {
-        let (incarnation, _) = heartbeat;
-        let latest_granted = self.members.get(&member).map_or_default(Grant::latest_heartbeat);
-        heartbeat < latest_granted || self.is_revoked(member, incarnation)
+    pub(super) fn is_stale_heartbeat(&self, member: Member, heartbeat: HeartbeatId) -> bool {
+        heartbeat < self.latest_granted(member) || self.is_revoked(member, heartbeat.incarnation)
     }
 
     /// Whether this incarnation of `member` was revoked, by the leader or by its death notice.
@@ -291,9 +291,8 @@ mod tests {
 
     /// Decides on a heartbeat from the first incarnation of an eligible peer.
     fn request(grants: &mut Grants, now: Instant, number: u64, length: Duration) -> Verdict {
-        let incarnation = 1;
-        let is_eligible = true;
-        grants.request(now, PEER, (incarnation, number), length, is_eligible)
+        let heartbeat = HeartbeatId { incarnation: 1, number };
+        grants.grant_or_deny(now, GrantRequest { from: PEER, heartbeat, length, is_eligible: true })
     }
 
     #[test]

@@ -25,7 +25,7 @@
 //!   `backoff.not_before`, which holds back earlier heartbeats until `cancel_retry` clears it.
 //! - `is_quarantined` (`lib.rs`): true during the start-up silence, and while this node *defers* to nodes that serve
 //!   under another list of voters (`foreign_lists.rs`).
-//! - `observe_term` (`election.rs`), which adopts a later leader's *term*, and `lead` (`leading.rs`), which runs a round
+//! - `observe_term` (`election.rs`), which adopts a later leader's *term*, and `poll_leader` (`leading.rs`), which runs a round
 //!   if this node leads. Increasing `offers_changed` makes the caller compute the leader's *goal*, a node for each
 //!   address.
 //! - `pair.rs`: the rules for a *pair*, where either of two voters is a quorum, and both may hold an address after a
@@ -38,7 +38,7 @@ use alloc::vec::Vec;
 
 use standin_base::time::{Duration, Instant};
 
-use super::grants::Verdict;
+use super::grants::{GrantRequest, HeartbeatId, Verdict};
 use super::leader::Leader;
 use super::lists::Digested;
 use super::members::Members;
@@ -87,6 +87,10 @@ pub(super) struct Heartbeat {
 }
 
 impl Heartbeat {
+    const fn id(&self) -> HeartbeatId {
+        HeartbeatId { incarnation: self.report.incarnation, number: self.number }
+    }
+
     /// Whether the sender receives messages from `member`. A number that does not fit into a report counts as heard.
     fn sender_hears(&self, member: Member) -> bool {
         member.0 >= Members::MAX || self.report.hears.contains(member)
@@ -183,7 +187,7 @@ impl Leases {
         if let Some(leader) = self.election.as_leader_mut() {
             leader.announce_revoked(now, out);
         }
-        self.lead(now, out);
+        self.poll_leader(now, out);
     }
 
     fn heartbeat_message(&mut self, now: Instant) -> Message {
@@ -271,7 +275,7 @@ impl Leases {
         let Some(report) = self.peers.resolve_lists(from, heartbeat.report) else {
             // The report has only the digest of lists that this node does not know. The digest in the denial makes the
             // sender include them next time.
-            self.reply(from, DENIAL, NO_INCARNATION, out);
+            self.send_term_and_digest(from, out);
             return;
         };
         let heartbeat = Heartbeat { report, ..heartbeat };
@@ -329,20 +333,20 @@ impl Leases {
         }
 
         // A late duplicate must not delay the takeover from a partner that has died since.
-        let is_duplicate =
-            report.incarnation == self.grants.incarnation(from) && number <= self.grants.number(from);
+        let granted = self.grants.latest_granted(from);
+        let is_duplicate = report.incarnation == granted.incarnation && number <= granted.number;
         if hears_me && self.partner().is_some() && !is_duplicate {
             self.pair.mutual_at = Some(now);
         }
 
         // An outdated heartbeat must neither shorten the wait for the partner nor make this node release anything.
         // `note_early_claims` records who has served first, and `resolve_pair_conflict` may release all addresses.
-        if !self.is_heartbeat_overtaken(now, from, (report.incarnation, number)) {
+        if !self.is_heartbeat_overtaken(now, from, heartbeat.id()) {
             self.pair.partner_requests = heartbeat.requested;
             self.note_early_claims(from, report);
 
             let is_deaf_leader = is_leader && !hears_me;
-            self.resolve_pair_conflict(now, (number, report), is_deaf_leader, out);
+            self.resolve_pair_conflict(now, number, report, is_deaf_leader, out);
         }
     }
 
@@ -384,7 +388,7 @@ impl Leases {
         length: Duration,
         out: &mut Vec<Effect>,
     ) {
-        let Heartbeat { from, number, term, .. } = heartbeat;
+        let Heartbeat { from, term, .. } = heartbeat;
         let incarnation = heartbeat.report.incarnation;
         let hears_me = heartbeat.sender_hears(self.me);
         let is_excluded = self.is_excluded_by_leader(now, from);
@@ -400,19 +404,20 @@ impl Leases {
         let is_two_way = hears_me || self.plants.has(Plant::OneWayCounts);
         let is_eligible = is_two_way && !is_excluded;
 
-        match self.grants.request(now, from, (incarnation, number), length, is_eligible) {
+        let request = GrantRequest { from, heartbeat: heartbeat.id(), length, is_eligible };
+        match self.grants.grant_or_deny(now, request) {
             // A denial leaves a spared partner its addresses, whereas `Revoked` makes the sender release them all.
-            Verdict::Revoked if is_spared => self.reply(from, DENIAL, incarnation, out),
+            Verdict::Revoked if is_spared => self.send_denial(from, incarnation, out),
             Verdict::Revoked => out.push(Effect::Send(from, Message::Revoked { incarnation })),
-            Verdict::Denied => self.reply(from, DENIAL, incarnation, out),
-            Verdict::Superseded(later_incarnation) => self.reply(from, DENIAL, later_incarnation, out),
-            Verdict::Reordered => self.reply(from, number, incarnation, out),
+            Verdict::Denied => self.send_denial(from, incarnation, out),
+            Verdict::Superseded(later_incarnation) => self.send_denial(from, later_incarnation, out),
+            Verdict::Reordered => self.send_grant(from, request.heartbeat, out),
             Verdict::Granted => {
                 // The planted bug lets a short request end an earlier, longer grant.
                 if self.plants.has(Plant::GrantShrinks) {
                     self.grants.cut_short(from, now + with_drift(length));
                 }
-                self.reply(from, number, incarnation, out);
+                self.send_grant(from, request.heartbeat, out);
 
                 // This finds out who keeps an address that both hold. It needs the previous report, so it comes first.
                 if self.mode() == Mode::Pair {
@@ -430,9 +435,24 @@ impl Leases {
             || self.election.as_leader().is_some_and(|leader| leader.excluded().contains(member))
     }
 
-    /// Sends a grant for the heartbeat with this number, or a denial if the number is [`DENIAL`]. Both carry the
-    /// current term, and the digest of the receiver's lists as this node knows them.
-    pub(super) fn reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
+    /// Tells a voter that its heartbeat is granted.
+    fn send_grant(&self, to: Member, heartbeat: HeartbeatId, out: &mut Vec<Effect>) {
+        self.send_reply(to, heartbeat.number, heartbeat.incarnation, out);
+    }
+
+    /// Tells a voter that it gets no grant, and which of its incarnations this node knows.
+    fn send_denial(&self, to: Member, incarnation: u64, out: &mut Vec<Effect>) {
+        self.send_reply(to, DENIAL, incarnation, out);
+    }
+
+    /// Sends a reply that grants nothing and concerns no incarnation, only for the term and the digest that it carries.
+    pub(super) fn send_term_and_digest(&self, to: Member, out: &mut Vec<Effect>) {
+        self.send_reply(to, DENIAL, NO_INCARNATION, out);
+    }
+
+    /// Grants and denials share one message. It carries the current term, and the digest of the receiver's lists as this
+    /// node knows them.
+    fn send_reply(&self, to: Member, number: u64, incarnation: u64, out: &mut Vec<Effect>) {
         let term = self.term();
         let known_digest = self.peers.digest_of(to);
         out.push(Effect::Send(to, Message::Grant { number, incarnation, term, known_digest }));
@@ -465,7 +485,7 @@ impl Leases {
         self.store_report(from, report);
 
         if is_news_to_leader {
-            self.lead(now, out);
+            self.poll_leader(now, out);
         }
     }
 

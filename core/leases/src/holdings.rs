@@ -23,7 +23,7 @@
 //!
 //! The methods of `Leases` here decide, and those of `Holdings` do the bookkeeping. `dispatch.rs` and `leading.rs` pass
 //! in assignments, `lib.rs` the host's replies, and `heartbeat.rs` calls `acquire_assigned` at each renewal of the lease.
-//! `lapse.rs` keeps addresses, `admission.rs` admits them, and `external.rs` calls `adopt`. This file uses:
+//! `lapse.rs` keeps addresses, `admission.rs` admits them, and `external.rs` calls `adopt_external`. This file uses:
 //!
 //! - `Hosted` (`hosted.rs`): the map from addresses to the states above. *Served* means `Acquiring` or `Held`.
 //! - `Lists` (`lists.rs`): `holds` is the assignment, `coming` the part of it that is not ready, and `leaving` what the
@@ -487,7 +487,7 @@ impl Holdings {
 
     /// Treats exactly these addresses as assigned and held, because an external mechanism has placed them. If
     /// `has_mode_changed`, that counts as a change even if the addresses are the same.
-    pub(super) fn adopt(&mut self, held: Addresses, has_mode_changed: bool) {
+    pub(super) fn adopt_external(&mut self, held: Addresses, has_mode_changed: bool) {
         if self.assigned != held || has_mode_changed {
             self.changes += 1;
         }

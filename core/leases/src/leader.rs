@@ -50,7 +50,7 @@ use core::net::IpAddr;
 use standin_base::sorted::{SortedMap, SortedSet, difference};
 use standin_base::time::{Duration, Instant};
 
-use self::blocking::{Blocked, UNREACHABLE_MAX};
+use self::blocking::{Advice, Blocked, UNREACHABLE_MAX};
 use super::grants::Grants;
 use super::members::Members;
 use super::message::{Addresses, Message, Report, Term};
@@ -58,6 +58,10 @@ use super::own_lease::OwnLease;
 use super::peers::Peers;
 use super::timing::{CONFIRMATION_VALIDITY, CONFIRMATION_VALIDITY_MAX, LONGEST, Timing};
 use super::{Effect, Member, Plant, Plants};
+
+/// The granted heartbeat that the leader names in an assignment to itself, since it grants itself none. It is later than any
+/// real heartbeat, so the assignment never counts as stale. That is safe, because `leading.rs` delivers it at once.
+const AFTER_ALL_HEARTBEATS: u64 = u64::MAX;
 
 /// The retransmission interval of an expiry query.
 const QUERY_RESEND: Duration = Duration::from_millis(30);
@@ -438,8 +442,8 @@ impl Leader {
             self.watch_lease(view, voter, out);
 
             // A new leader may not have heard from every node yet, so it does not hand over at once.
-            let is_out_of_reach = self.track_blocking(view, voter);
-            if is_out_of_reach
+            let advice = self.track_blocking(view, voter);
+            if advice == Advice::HandOver
                 && now.since(leading_since) >= view.timing.lengthened(UNREACHABLE_MAX)
                 && let Some(successor) = view.better_leader(voter)
             {
@@ -621,7 +625,7 @@ impl Leader {
         self.nodes.insert(member, NodeRecord::default());
         self.replan = true;
 
-        let incarnation = grants.incarnation(member);
+        let incarnation = grants.latest_granted(member).incarnation;
         grants.revoke(member, incarnation);
 
         let revocation = Revocation { member, incarnation, revoked_at: now };
@@ -783,10 +787,12 @@ impl Leader {
         let is_due = self.sent.get(&member).is_none_or(|sent_at| view.now.since(*sent_at) >= interval);
         if is_due {
             // An assignment names the receiver's last heartbeat that the leader has granted. The receiver ignores it if that is
-            // from before its lease, because it may have been revoked since (`is_stale_assignment` in `holdings.rs`). The leader
-            // grants itself no heartbeats, so it uses `u64::MAX`, which always passes. That is safe, because `leading.rs`
-            // delivers its own assignment at once.
-            let granted_heartbeat = if member == view.me { u64::MAX } else { view.grants.number(member) };
+            // from before its lease, because it may have been revoked since (`is_stale_assignment` in `holdings.rs`).
+            let granted_heartbeat = if member == view.me {
+                AFTER_ALL_HEARTBEATS
+            } else {
+                view.grants.latest_granted(member).number
+            };
             let message = Message::Assignment {
                 term: self.term,
                 incarnation,

@@ -10,7 +10,7 @@
 //!
 //! # Context
 //!
-//! The caller sets the goal with `assign` (`placement/` in `core/cluster`). `lead` runs with each own heartbeat, when the
+//! The caller sets the goal with `assign` (`placement/` in `core/cluster`). `poll_leader` runs with each own heartbeat, when the
 //! leader's timer is due, and whenever a report, a vote, a confirmation or a death notice may allow progress. This file
 //! uses:
 //!
@@ -41,7 +41,7 @@ impl Leases {
     pub fn assign(&mut self, now: Instant, goal: BTreeMap<IpAddr, Member>, out: &mut Vec<Effect>) {
         if let Some(leader) = self.election.as_leader_mut() {
             leader.set_goal(goal);
-            self.lead(now, out);
+            self.poll_leader(now, out);
         }
     }
 
@@ -91,7 +91,7 @@ impl Leases {
     }
 
     /// Runs one round of the leader, which sends expiry queries and assignments. Does nothing on other nodes.
-    pub(super) fn lead(&mut self, now: Instant, out: &mut Vec<Effect>) {
+    pub(super) fn poll_leader(&mut self, now: Instant, out: &mut Vec<Effect>) {
         if !self.leads() {
             return;
         }

@@ -144,6 +144,7 @@ use standin_base::time::{Duration, Instant};
 use self::backoff::Backoff;
 use self::election::Election;
 use self::external::External;
+pub use self::foreign_lists::ForeignMessage;
 use self::grants::Grants;
 use self::heartbeat::Heartbeats;
 use self::holdings::Holdings;
@@ -380,7 +381,7 @@ impl Leases {
             // Sending a heartbeat includes the leader's round.
             self.send_heartbeat(now, out);
         } else if self.election.as_leader().is_some_and(|leader| now >= leader.due()) {
-            self.lead(now, out);
+            self.poll_leader(now, out);
         }
 
         self.poll_election(now, out);
@@ -532,7 +533,7 @@ impl Leases {
     /// Whether this node has ever given `member` a grant.
     #[must_use]
     pub fn has_seen(&self, member: Member) -> bool {
-        self.grants.incarnation(member) > 0
+        self.grants.latest_granted(member).incarnation > 0
     }
 
     /// The time since the last message from `member`; `None` if there was none.

@@ -38,13 +38,13 @@
 //!
 //! | module | methods that this file calls | subject |
 //! |---|---|---|
-//! | `changes` | `lead`, `majority_agrees` | the leader proposes and commits the next list |
+//! | `changes` | `poll_list_changes`, `majority_agrees` | the leader proposes and commits the next list |
 //! | `adoption` | `adoption`, `list_of_changed_file` | whether another list replaces this node's |
 //! | `activation` | `activate` | the switch to that list |
 //! | `storage` | `store` | writing the list and the promise to disk |
 //! | `heartbeats` | `record_heartbeat`, `forget_old_heartbeats`, `disagrees` | who runs, and with which configuration |
 //! | `founding` | `poll_founding`, `may_found`, `votes_while_blank` | whether a blank node votes |
-//! | `two_nodes` | `is_in_pair`, `poll_contact`, `awaits_contact`, `hasten_pair` | how a pair begins and ends |
+//! | `two_nodes` | `follows_two_node_rule`, `poll_contact`, `awaits_contact`, `hasten_pair` | how a pair begins and ends |
 //! | `older_lists` | `resume_older_list`, `poll_doubt` | a stored list that may have been truncated |
 //! | `other_lists` | `ask_for_lists`, `handle_refused_list` | the lists of nodes that get no heartbeats from this one |
 //! | `rivals` | `answer_rival` | a second cluster for the same addresses |
@@ -76,14 +76,35 @@ use self::changes::Proposal;
 pub use self::force::Refusal;
 use self::founding::Founding;
 use self::heartbeats::{Peer, Sequence};
+pub use self::other_lists::KnownList;
 use self::other_lists::ReceivedList;
 use self::storage::Storage;
-use self::two_nodes::is_in_pair;
+use self::two_nodes::follows_two_node_rule;
 use super::lists::digest;
 use super::message::{Envelope, Message};
 use super::node_list::{GENERATION_SHIFT, ListVersion, NODES_MAX, NodeList};
 use super::timing::Timing;
 use super::{Config, Effect, Leases, Plant, Plants};
+
+/// A message from another host, under whichever list.
+#[derive(Clone, Copy, Debug)]
+pub struct Incoming<'a> {
+    /// The sender's node address.
+    pub from: IpAddr,
+    /// The message, with the sender's number and the name of its list.
+    pub envelope: &'a Envelope,
+    /// What came with a heartbeat; the default for any other message.
+    pub advertisement: Advertisement,
+}
+
+/// What the caller does with a message after [`Membership::receive`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Routing {
+    /// Nothing: the message was for the membership alone.
+    Consumed,
+    /// It passes the message on to the leases.
+    ToLeases,
+}
 
 /// A node without a heartbeat for this long counts as down.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -204,7 +225,7 @@ impl Membership {
             me,
             name: list.name(),
             promised,
-            is_pair: is_in_pair(&list, me, configured),
+            is_pair: follows_two_node_rule(&list, me, configured),
             awaits_contact: false,
             is_in_doubt: false,
             list,
@@ -339,7 +360,7 @@ impl Membership {
         self.mismatch_reported = false;
 
         // If the list does not state the two-node rule, a configuration can begin it. Only another list ends it.
-        if !self.is_removed() && is_in_pair(&self.list, self.me, nodes) {
+        if !self.is_removed() && follows_two_node_rule(&self.list, self.me, nodes) {
             self.is_pair = true;
         }
     }
@@ -403,7 +424,7 @@ impl Membership {
 
         // Only a leader with a lease changes the list. Any other node drops the state that it had as the leader.
         if leases.leads() && leases.lease_end().is_some() {
-            self.lead(now, leases, out);
+            self.poll_list_changes(now, leases, out);
             return;
         }
 
@@ -415,28 +436,27 @@ impl Membership {
         }
     }
 
-    /// Handles a message from the host `from`, under whichever list. `advertisement` is what came with a heartbeat.
-    /// Returns whether the message was for the membership alone; if not, the caller passes it to the leases.
+    /// Handles any message before the leases do, and decides whether they get it too.
     pub fn receive(
         &mut self,
         now: Instant,
-        (from, envelope): (IpAddr, &Envelope),
-        advertisement: Advertisement,
+        incoming: Incoming<'_>,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
-    ) -> bool {
+    ) -> Routing {
+        let Incoming { from, envelope, advertisement } = incoming;
         let message = &envelope.message;
 
         self.handle_heartbeat(now, from, envelope, advertisement, leases, out);
         if self.planted_bug_ignores(now, from, message, leases) {
-            return true;
+            return Routing::Consumed;
         }
 
         // A removed node only notes the answer, for `force_refusal`. On other nodes the leases defer to the sender.
         if matches!(message, Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
             self.active_elsewhere.insert(from, now);
             if self.is_removed() {
-                return true;
+                return Routing::Consumed;
             }
         }
 
@@ -504,7 +524,7 @@ impl Membership {
         }
     }
 
-    /// Handles [`Message::NodeList`] and [`Message::ListStored`], and returns false for all other messages.
+    /// Handles [`Message::NodeList`] and [`Message::ListStored`]. All other messages go to the leases.
     #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are for the leases")]
     fn handle_list_message(
         &mut self,
@@ -513,7 +533,7 @@ impl Membership {
         envelope: &Envelope,
         leases: &mut Leases,
         out: &mut Vec<Effect>,
-    ) -> bool {
+    ) -> Routing {
         // Proposals and acknowledgements count only between nodes with the same list, so no step of a change is skipped.
         let uses_same_list = envelope.voters == self.name;
 
@@ -536,9 +556,9 @@ impl Membership {
                     self.hasten_pair();
                 }
             }
-            _ => return false,
+            _ => return Routing::ToLeases,
         }
-        true
+        Routing::Consumed
     }
 
     /// Accepts a proposal, this node's own too, unless this node has accepted a later one.

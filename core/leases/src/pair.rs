@@ -26,6 +26,7 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 
+use super::grants::HeartbeatId;
 use super::message::{Addresses, Report};
 use super::relative::Shift;
 use super::{Effect, Leases, Member, Mode, Plant};
@@ -137,17 +138,16 @@ impl Leases {
         self.pair.early_claims = EarlyClaims { incarnation, addresses };
     }
 
-    /// Whether a later heartbeat of the partner has a running grant. `heartbeat` is an incarnation and a heartbeat's number.
+    /// Whether a later heartbeat of the partner has a running grant.
     ///
     /// A stream delivers what was sent during a partition long after datagrams have begun to pass again.
     pub(super) fn is_heartbeat_overtaken(
         &self,
         now: Instant,
         partner: Member,
-        heartbeat: (u64, u64),
+        heartbeat: HeartbeatId,
     ) -> bool {
-        let latest_granted = (self.grants.incarnation(partner), self.grants.number(partner));
-        self.grants.is_active(now, partner) && heartbeat < latest_granted
+        self.grants.is_active(now, partner) && heartbeat < self.grants.latest_granted(partner)
     }
 
     /// Releases all addresses if the partner holds some of them too, and this node has to yield (rules 1 and 4).
@@ -157,7 +157,8 @@ impl Leases {
     pub(super) fn resolve_pair_conflict(
         &mut self,
         now: Instant,
-        (number, report): (u64, &Report),
+        number: u64,
+        report: &Report,
         is_deaf_leader: bool,
         out: &mut Vec<Effect>,
     ) {

@@ -23,6 +23,15 @@ use standin_base::time::{Duration, Instant};
 use super::relative::Shift;
 use super::timing::{Timing, with_drift};
 
+/// How this node knows that nodes with a foreign list are serving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Knowledge {
+    /// It has heard one of those nodes. Only then does it warn others, so that warnings cannot echo.
+    FirstHand,
+    /// Another node has passed a warning on, or the caller only suspects it.
+    Indirect,
+}
+
 /// The times that determine until when this node is silent.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -115,16 +124,13 @@ impl Quarantine {
 impl Quarantine {
     /// Records that nodes with a foreign list are serving. A start-up silence begins again, and any other lasts half a
     /// lease.
-    ///
-    /// The news `is_first_hand` if it comes from one of those nodes, rather than from a node that passes the warning
-    /// on.
-    pub(super) fn defer(&mut self, now: Instant, timing: &Timing, is_first_hand: bool) {
+    pub(super) fn defer(&mut self, now: Instant, timing: &Timing, knowledge: Knowledge) {
         if self.is_starting(now, timing) {
             self.counts_from = now;
         }
         self.defer_until = now + Duration(timing.lease.0 / 2);
 
-        if is_first_hand {
+        if knowledge == Knowledge::FirstHand {
             self.foreign_seen_at = Some(now);
         }
     }

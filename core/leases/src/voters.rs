@@ -129,24 +129,25 @@ impl Leases {
         true
     }
 
-    /// Adopts the voters of a committed node list, in ascending order. With `renumbered`, this node starts over with the
-    /// number `me`. `Membership` sets it whenever the new list does not continue the old one, even if no number has changed.
-    pub(super) fn adopt_voters(
+    /// Adopts the voters, in ascending order, of a committed node list that continues the current one. The lease carries over.
+    pub(super) fn continue_with_voters(&mut self, now: Instant, voters: Vec<Member>) {
+        // A voter that an earlier list has removed may still have a lease too.
+        let removes_voter = self.voters.all.iter().any(|voter| voters.binary_search(voter).is_err());
+        self.voters.changed = removes_voter || self.voters_are_changing(now);
+        self.switch_voters(now, voters);
+    }
+
+    /// Adopts the voters, in ascending order, of a committed node list that does not continue the current one. This node
+    /// starts over with the number `me`, even if no number has changed.
+    pub(super) fn start_over_with_voters(
         &mut self,
         now: Instant,
-        (me, voters): (Member, Vec<Member>),
-        renumbered: bool,
+        me: Member,
+        voters: Vec<Member>,
         out: &mut Vec<Effect>,
     ) {
-        if renumbered {
-            self.start_over_as(now, me, out);
-            self.voters.changed = false;
-        } else {
-            // A voter that an earlier list has removed may still have a lease too.
-            let removes_voter = self.voters.all.iter().any(|voter| voters.binary_search(voter).is_err());
-            self.voters.changed = removes_voter || self.voters_are_changing(now);
-        }
-
+        self.start_over_as(now, me, out);
+        self.voters.changed = false;
         self.switch_voters(now, voters);
     }
 

@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::time::Instant;
-use standin_leases::membership::Membership;
+use standin_leases::membership::{Incoming, Membership};
 use standin_leases::message::{Envelope, Message};
 use standin_leases::node_list::NodeList;
 use standin_leases::node_list_file::write;
-use standin_leases::{Effect, Input, Leases, Member};
+use standin_leases::{Effect, ForeignMessage, Input, Leases, Member};
 
 use super::world::{Node, World};
 
@@ -51,7 +51,8 @@ impl World {
             .is_some_and(|leases| leases.lease_end().is_some() && !leases.is_active(sender_now));
         let envelope = Envelope { from: Member(0), voters: name, message: message.clone() };
         self.agree(node, |now, members, part, out| {
-            members.receive(now, (host(from), &envelope), says, part, out);
+            let incoming = Incoming { from: host(from), envelope: &envelope, advertisement: says };
+            members.receive(now, incoming, part, out);
         });
         let Some(members) = &self.nodes[node].agrees.part else { return };
         let member = members.list().find(host(from));
@@ -60,9 +61,10 @@ impl World {
             Some(member) => self.give(node, Input::Received(member, message)),
             None => {
                 let (now, mut effects) = (Instant(self.clock(node)), Vec::new());
-                let first = members.prevails_over(now, host(from), name);
+                let own_list_prevails = members.prevails_over(now, host(from), name);
                 let Some(part) = &mut self.nodes[node].part else { return };
-                if let Some(answer) = part.handle_foreign(now, (member, &message), first, &mut effects) {
+                let foreign = ForeignMessage { from: member, message: &message, own_list_prevails };
+                if let Some(answer) = part.handle_foreign(now, foreign, &mut effects) {
                     self.send(node, from, answer);
                 }
                 self.carry_out(node, effects);

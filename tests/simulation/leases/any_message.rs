@@ -7,7 +7,7 @@ use standin_core::rng::Rng;
 use standin_core::time::{Duration, Instant};
 use standin_leases::message::{Addresses, Lists, Message, Report, Term};
 use standin_leases::timing::Timing;
-use standin_leases::{Config, Effect, Input, Leases, Member, Members, Plants};
+use standin_leases::{Config, Effect, ForeignMessage, Input, Leases, Member, Members, Plants};
 
 use crate::world::{MS, addresses};
 
@@ -135,7 +135,12 @@ fn a_node_takes_whatever_others_say() {
                 let honest = replies.pop().filter(|_| rng.below(8) > 0);
                 let (from, said) = (Member(rng.below(4) as u32), honest.unwrap_or_else(|| message(&mut rng)));
                 if rng.below(4) == 0 {
-                    let _ = node.handle_foreign(now, (Some(from), &said), rng.below(2) == 0, &mut out);
+                    let foreign = ForeignMessage {
+                        from: Some(from),
+                        message: &said,
+                        own_list_prevails: rng.below(2) == 0,
+                    };
+                    let _ = node.handle_foreign(now, foreign, &mut out);
                 } else {
                     node.handle(now, Input::Received(from, said), &mut out);
                     node.check();

@@ -9,7 +9,7 @@ use standin_leases::membership::Membership;
 use standin_leases::message::Message;
 use standin_leases::node_list::NodeList;
 use standin_leases::timing::Timing;
-use standin_leases::{Config, Effect, Input, Leases, Member, Plant, Plants};
+use standin_leases::{Config, Effect, ForeignMessage, Input, Leases, Member, Plant, Plants};
 
 pub(super) use super::agreeing::{Agrees, host};
 
@@ -243,9 +243,10 @@ impl World {
                     self.give(node, Input::Received(from, *message));
                     return;
                 }
-                let first = (part.voters() > &*voters) != self.shorter_first;
-                let (mut effects, said) = (Vec::new(), (Some(from), &*message));
-                if let Some(answer) = part.handle_foreign(now, said, first, &mut effects) {
+                let own_list_prevails = (part.voters() > &*voters) != self.shorter_first;
+                let mut effects = Vec::new();
+                let foreign = ForeignMessage { from: Some(from), message: &message, own_list_prevails };
+                if let Some(answer) = part.handle_foreign(now, foreign, &mut effects) {
                     self.send(node, from.0 as usize, answer);
                 }
                 self.carry_out(node, effects);

@@ -7,7 +7,7 @@ use core::net::IpAddr;
 
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
-use standin_leases::addresses::history::{Evidence, History, MoveStage};
+use standin_leases::addresses::history::{Evidence, History, LocalChange, MoveStage, Sighting};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
@@ -114,7 +114,8 @@ impl Moves {
         overview: &Overview<'_>,
     ) -> String {
         let reason = self.with_history(now, overview, |history, evidence| {
-            history.reason_now(now, (overview.quorum.me(), address), up, evidence)
+            let change = LocalChange { here: overview.quorum.me(), address, acquiring: up };
+            history.reason_now(now, change, evidence)
         });
         self.describe(&reason, overview.settings, overview.host)
     }
@@ -178,7 +179,7 @@ impl Moves {
     ) {
         self.with_history(now, overview, |history, evidence| {
             for address in difference(&before.holds, after.served()) {
-                history.retract(now, (*address, peer), evidence);
+                history.retract_if_doubtful(now, *address, peer, evidence);
             }
         });
     }
@@ -215,7 +216,7 @@ impl Moves {
             // Without a lease this node cannot know who serves, only that it has lost sight of the holder.
             self.retract_unless_released(now, address, overview);
             self.with_history(now, overview, |history, evidence| {
-                history.observe(now, (address, None), false, evidence);
+                history.observe(now, Sighting { address, holder: None, is_local: false }, evidence);
             });
         }
         if is_up && !is_served(after, address) {
@@ -237,7 +238,7 @@ impl Moves {
             false => (now.min(heard + overview.pace.timing().lease), Obstacle::NoQuorum),
         };
         let held = self.with_history(now, overview, |history, evidence| {
-            history.lease_ended(now, peer, (ended, &cause), evidence)
+            history.lease_ended(now, peer, ended, &cause, evidence)
         });
         self.unconfirmed.extend(held);
     }
@@ -327,15 +328,15 @@ impl Moves {
             if let Some(holder) = holder
                 && ends_outage
             {
-                history.observe(arrived, (address, None), is_local, evidence);
+                history.observe(arrived, Sighting { address, holder: None, is_local }, evidence);
                 history.confirm_release(address, holder);
             }
-            history.observe(arrived, (address, holder), is_local, evidence);
+            history.observe(arrived, Sighting { address, holder, is_local }, evidence);
         });
         if !is_local {
             self.history.confirm_release(address, overview.quorum.me());
             if let Some(since) = self.outages.take_lapse(now, address) {
-                self.history.backdate(address, overview.quorum.me(), (since, &Obstacle::NoQuorum));
+                self.history.backdate(address, overview.quorum.me(), since, &Obstacle::NoQuorum);
             }
         }
     }
@@ -347,7 +348,7 @@ impl Moves {
             holder.filter(|(_, peer)| !peer.up || !peer.has_answered || peer.serves(address))
         {
             self.with_history(now, overview, |history, evidence| {
-                history.retract(now, (address, peer.member), evidence);
+                history.retract_if_doubtful(now, address, peer.member, evidence);
             });
         }
     }

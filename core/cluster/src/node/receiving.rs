@@ -5,9 +5,9 @@ use core::net::{IpAddr, SocketAddr};
 use standin_base::machine::Datagram;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
-use standin_leases::membership::Advertisement;
+use standin_leases::membership::{Advertisement, Incoming, Routing};
 use standin_leases::message::{Envelope, Message, Report};
-use standin_leases::{Member, Plant};
+use standin_leases::{ForeignMessage, Member, Plant};
 
 use super::Node;
 use crate::addresses::kept_sockets::KeptSockets;
@@ -162,11 +162,12 @@ impl Node {
         } else {
             Advertisement::default()
         };
-        let is_complete = self.quorum.membership_message(cx.now, from, said, says);
+        let routing =
+            self.quorum.pass_to_membership(cx.now, Incoming { from, envelope: said, advertisement: says });
         // The message may have made this node use another list.
         self.apply_lease_effects(cx);
         let peer = self.peers.message_heard(from);
-        if is_complete {
+        if routing == Routing::Consumed {
             return;
         }
         if peer != Some(said.from) || said.voters != self.quorum.list_name() {
@@ -286,8 +287,9 @@ impl Node {
         if !self.quorum.concerns_own_addresses(&said.message, fields, &self.settings) {
             return;
         }
-        let prevail = self.quorum.membership().prevails_over(cx.now, from, said.voters);
-        if let Some(reply) = self.quorum.foreign_message(cx, (from, member), &said.message, prevail) {
+        let own_list_prevails = self.quorum.membership().prevails_over(cx.now, from, said.voters);
+        let foreign = ForeignMessage { from: member, message: &said.message, own_list_prevails };
+        if let Some(reply) = self.quorum.handle_foreign_message(cx, from, foreign) {
             self.send_lease_to(cx, from, &reply);
         }
     }
@@ -320,7 +322,8 @@ impl Node {
         if self.peers.sign_heard(cx.now, from, sign) && sign.serves() {
             // It may use another node list, whose majority does not intersect this node's.
             let warning = Message::ServedElsewhere { by_sender: true };
-            self.quorum.foreign_message(cx, (from, None), &warning, false);
+            let foreign = ForeignMessage { from: None, message: &warning, own_list_prevails: false };
+            self.quorum.handle_foreign_message(cx, from, foreign);
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::context::Context;
 use crate::hooks::NodeEvent;
 use crate::placement::assignment;
 use crate::placement::offers::OfferInputs;
+use crate::quorum::MembershipNews;
 use crate::shutdown::{Shutdown, warn_if_quorum_ends};
 
 /// What is not urgent is checked at most this often. Heartbeats cause an input at least every 100 ms.
@@ -112,7 +113,8 @@ impl Node {
         self.quorum.poll_closed_fence(cx.now);
         self.quorum.poll(cx.now);
         self.pace.update_address_keeping(self.shutdown.has_begun(), &self.host, &mut self.quorum);
-        if self.quorum.poll_membership(cx, &self.settings.config, &self.peers) {
+        let news = self.quorum.poll_membership(cx, &self.settings.config, &self.peers);
+        if news == MembershipNews::BlockedByOtherFile {
             self.alerts.nodes_wait(cx.now);
         }
         self.apply_lease_effects(cx);

@@ -26,7 +26,7 @@ use crate::api::startup::Startup;
 use crate::beacons::Beacons;
 use crate::context::Context;
 use crate::health::criteria::Criteria;
-use crate::quorum::Quorum;
+use crate::quorum::{PlacementParts, Quorum};
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::Peers;
 use crate::transport::wire::Details;
@@ -214,7 +214,7 @@ impl Assignment {
     #[inline(never)]
     fn place(&mut self, now: Instant, inputs: &Inputs<'_>, quorum: &mut Quorum) {
         let Inputs { config, criteria, beacons, .. } = *inputs;
-        let (leases, membership, effects) = quorum.for_placement();
+        let PlacementParts { leases, membership, effects } = quorum.for_placement();
         let list = membership.list();
         let holdings = Holdings::of(leases.reports(now), leases, list, beacons, config);
         let candidates = self.candidates(now, &holdings, inputs, list);

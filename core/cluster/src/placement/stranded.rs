@@ -10,7 +10,7 @@ use standin_leases::node_list::NodeList;
 use standin_leases::{Leases, Member};
 
 use crate::api::config::Config;
-use crate::quorum::Quorum;
+use crate::quorum::{PlacementParts, Quorum};
 
 /// By then the other nodes report whether they have lost that node too, and it has not been excluded yet.
 const WAIT: Duration = Duration::from_millis(400);
@@ -56,7 +56,7 @@ impl Stranded {
 
     /// Hands leadership over if that is due.
     pub(super) fn poll(&mut self, now: Instant, quorum: &mut Quorum) {
-        let (leases, _, effects) = quorum.for_placement();
+        let PlacementParts { leases, effects, .. } = quorum.for_placement();
         if !leases.leads() {
             self.servers.clear();
         } else if now >= self.not_before

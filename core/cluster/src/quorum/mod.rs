@@ -42,11 +42,11 @@ use core::net::IpAddr;
 use standin_base::host::FileError;
 use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
-use standin_leases::membership::{Advertisement, Membership};
-use standin_leases::message::{Envelope, Message};
+use standin_leases::membership::{Advertisement, Incoming, Membership, Routing};
+use standin_leases::message::Message;
 use standin_leases::node_list::NodeList;
 use standin_leases::timing::Timing;
-use standin_leases::{Effect, Input, Leases, Member, Mode, Plant, Plants, node_list_file};
+use standin_leases::{Effect, ForeignMessage, Input, Leases, Member, Mode, Plant, Plants, node_list_file};
 
 use self::admission::Admission;
 use self::disk_stalls::WriteWatch;
@@ -56,6 +56,22 @@ use crate::api::notice::Notice;
 use crate::changes::Changed;
 use crate::context::{Context, Purpose};
 use crate::transport::peers::Peers;
+
+/// What [`Quorum::poll_membership`] has found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum MembershipNews {
+    Nothing,
+    /// It has just found that another node's file keeps the list from following this node's.
+    BlockedByOtherFile,
+}
+
+/// The parts of a [`Quorum`] that the leader borrows together to assign addresses.
+pub(crate) struct PlacementParts<'a> {
+    pub(crate) leases: &'a mut Leases,
+    pub(crate) membership: &'a Membership,
+    /// The queue for the effects of calls to `leases`.
+    pub(crate) effects: &'a mut Vec<Effect>,
+}
 
 /// What a node needs to join the protocol.
 pub(crate) struct Joining<'a> {
@@ -189,11 +205,15 @@ impl Quorum {
         }
     }
 
-    /// Moves the node list towards the `nodes` of the file. Returns whether it has just found that another node's file
-    /// prevents that.
-    pub(crate) fn poll_membership(&mut self, cx: &mut Context<'_>, file: &Config, peers: &Peers) -> bool {
+    /// Moves the node list towards the `nodes` of the file.
+    pub(crate) fn poll_membership(
+        &mut self,
+        cx: &mut Context<'_>,
+        file: &Config,
+        peers: &Peers,
+    ) -> MembershipNews {
         if !self.membership.is_due(cx.now) {
-            return false;
+            return MembershipNews::Nothing;
         }
 
         self.membership.set_configured(cx.now, &file.nodes);
@@ -210,9 +230,9 @@ impl Quorum {
         if let Some(nodes) = self.membership.take_missing_founders(cx.now, &self.leases) {
             cx.notice(Notice::FoundingWaits { nodes });
         }
-        let Some(node) = self.membership.take_mismatch(cx.now) else { return false };
+        let Some(node) = self.membership.take_mismatch(cx.now) else { return MembershipNews::Nothing };
         cx.notice(Notice::NodesWait { at: node });
-        true
+        MembershipNews::BlockedByOtherFile
     }
 
     /// What this node's heartbeats report to the membership of the others.
@@ -223,31 +243,20 @@ impl Quorum {
         advertisement
     }
 
-    /// Passes a message to the membership. Returns whether that has handled it completely.
-    pub(crate) fn membership_message(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        envelope: &Envelope,
-        advertisement: Advertisement,
-    ) -> bool {
-        self.membership.receive(now, (from, envelope), advertisement, &mut self.leases, &mut self.effects)
+    /// Passes a message to the membership, which decides whether the leases get it too.
+    pub(crate) fn pass_to_membership(&mut self, now: Instant, incoming: Incoming<'_>) -> Routing {
+        self.membership.receive(now, incoming, &mut self.leases, &mut self.effects)
     }
 
     /// Handles a message from a node that uses another list, and returns the reply.
-    ///
-    /// `member` is the sender's number in this node's list, if it has one. If both nodes serve an address, this one releases
-    /// it unless `own_list_prevails`.
-    pub(crate) fn foreign_message(
+    pub(crate) fn handle_foreign_message(
         &mut self,
         cx: &mut Context<'_>,
-        (sender, member): (IpAddr, Option<Member>),
-        message: &Message,
-        own_list_prevails: bool,
+        sender: IpAddr,
+        foreign: ForeignMessage<'_>,
     ) -> Option<Message> {
         let was_waiting = self.leases.defers_to_foreign_list(cx.now);
-        let reply =
-            self.leases.handle_foreign(cx.now, (member, message), own_list_prevails, &mut self.effects);
+        let reply = self.leases.handle_foreign(cx.now, foreign, &mut self.effects);
         if !was_waiting {
             self.log_wait(cx, sender);
         }
@@ -406,8 +415,8 @@ impl Quorum {
 
     /// What the leader needs to assign addresses.
     #[inline]
-    pub(crate) const fn for_placement(&mut self) -> (&mut Leases, &Membership, &mut Vec<Effect>) {
-        (&mut self.leases, &self.membership, &mut self.effects)
+    pub(crate) const fn for_placement(&mut self) -> PlacementParts<'_> {
+        PlacementParts { leases: &mut self.leases, membership: &self.membership, effects: &mut self.effects }
     }
 
     /// Starts to write a node list to disk.

@@ -4,7 +4,7 @@
 //! it hears that one with another list is serving. That must not happen for a cluster with entirely different addresses, so
 //! the caller ignores the messages that this file finds unrelated.
 //!
-//! The caller is `node/receiving.rs`, which passes the other messages on to `Quorum::foreign_message`.
+//! The caller is `node/receiving.rs`, which passes the other messages on to `Quorum::handle_foreign_message`.
 //! `Message::ServedElsewhere` is the warning that nodes with another list are serving; `by_sender` says that its sender is
 //! one of them, and does not merely pass it on. `node/sending.rs` appends `served_field` to this node's own warnings.
 //!

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
+use standin_leases::membership::KnownList;
 use standin_leases::ranks::Rank;
 use standin_leases::{Member, Mode};
 
@@ -107,10 +108,10 @@ impl Overview<'_> {
     fn differing_lists(&self, now: Instant) -> Vec<HostList> {
         let membership = self.quorum.membership();
         let known = || membership.known_lists(now, self.quorum.leases());
-        if known().all(|(_, list, _)| list == membership.list()) {
+        if known().all(|known| known.list == membership.list()) {
             return Vec::new();
         }
-        let described = known().map(|(address, list, active)| HostList {
+        let described = known().map(|KnownList { node: address, list, is_active: active }| HostList {
             address,
             voters: list.voter_addresses().collect(),
             committed: list.is_committed(),

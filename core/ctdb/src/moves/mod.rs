@@ -10,7 +10,7 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
-use standin_leases::addresses::history::{self, Evidence as _, History};
+use standin_leases::addresses::history::{self, Evidence as _, History, LocalChange, Sighting};
 use standin_leases::addresses::reason::{self as shared, Obstacle};
 
 use self::causes::{Causes, View};
@@ -104,7 +104,7 @@ impl MoveLog {
     pub fn why_now(&self, now: Instant, machine: &Ctdb, address: IpAddr, comes: bool) -> Reason {
         let Some(here) = machine.pnn().map(member) else { return Reason::Unseen };
         let view = View { now, machine, causes: &self.causes };
-        view.translate(self.history.reason_now(now, (here, address), comes, &view))
+        view.translate(self.history.reason_now(now, LocalChange { here, address, acquiring: comes }, &view))
     }
 
     /// Why this node has become eligible for addresses (`may`), or ineligible.
@@ -130,7 +130,9 @@ impl MoveLog {
         if core::mem::replace(&mut self.changes_seen, changes) != changes {
             for public in machine.public_addresses() {
                 let is_local = public.holder.is_some() && public.holder == machine.pnn();
-                self.history.observe(now, (public.address, public.holder.map(member)), is_local, &view);
+                let sighting =
+                    Sighting { address: public.address, holder: public.holder.map(member), is_local };
+                self.history.observe(now, sighting, &view);
             }
         }
         if !self.history.has_moves() {

@@ -39,6 +39,28 @@ const FAILBACK_WINDOW: Duration = Duration::from_secs(60);
 /// For this long after a reload, addresses move because of it.
 const RELOAD_WINDOW: Duration = Duration::from_secs(5);
 
+/// Where an address has been seen.
+#[derive(Clone, Copy, Debug)]
+pub struct Sighting {
+    /// The address.
+    pub address: IpAddr,
+    /// The node that holds it; `None` if it is on no node.
+    pub holder: Option<Member>,
+    /// Whether its new holder is this node.
+    pub is_local: bool,
+}
+
+/// An address that this node is acquiring or releasing right now.
+#[derive(Clone, Copy, Debug)]
+pub struct LocalChange {
+    /// This node.
+    pub here: Member,
+    /// The address.
+    pub address: IpAddr,
+    /// True for an acquisition, false for a release.
+    pub acquiring: bool,
+}
+
 /// What the history needs to know of the cluster. Each machine implements this; the defaults suit CTDB mode.
 pub trait Evidence {
     /// What keeps a node from serving an address now.
@@ -333,14 +355,9 @@ impl History {
         self.complete.push(complete);
     }
 
-    /// Reports the holder of an address, whether or not it has changed. `is_local` says that the holder is this node.
-    pub fn observe(
-        &mut self,
-        now: Instant,
-        (address, holder): (IpAddr, Option<Member>),
-        is_local: bool,
-        evidence: &dyn Evidence,
-    ) {
+    /// Reports the holder of an address, whether or not it has changed.
+    pub fn observe(&mut self, now: Instant, sighting: Sighting, evidence: &dyn Evidence) {
+        let Sighting { address, holder, is_local } = sighting;
         let from = self.holders.insert(address, holder).flatten();
         let was_stale = self.stale.remove(&address);
         if from == holder {
@@ -389,10 +406,11 @@ impl History {
     /// then how old that report was, so the address may have left long ago.
     ///
     /// The move stays pending, with the address on no node.
-    pub fn retract(
+    pub fn retract_if_doubtful(
         &mut self,
         now: Instant,
-        (address, node): (IpAddr, Member),
+        address: IpAddr,
+        node: Member,
         evidence: &dyn Evidence,
     ) -> bool {
         if self.holder(address) != Some(node) {
@@ -417,7 +435,8 @@ impl History {
         &mut self,
         now: Instant,
         node: Member,
-        (ended, cause): (Instant, &Obstacle),
+        ended: Instant,
+        cause: &Obstacle,
         evidence: &dyn Evidence,
     ) -> Vec<IpAddr> {
         let held: Vec<IpAddr> = self
@@ -429,13 +448,12 @@ impl History {
 
         for &address in &held {
             // The last heartbeat may have been a late one of the peer's previous incarnation.
-            if self.retract(now, (address, node), evidence) {
+            if self.retract_if_doubtful(now, address, node, evidence) {
                 continue;
             }
 
-            let is_local = false;
-            self.observe(now, (address, None), is_local, evidence);
-            self.backdate(address, node, (ended, cause));
+            self.observe(now, Sighting { address, holder: None, is_local: false }, evidence);
+            self.backdate(address, node, ended, cause);
         }
 
         for pending in self.pending.values_mut().chain(self.parked.values_mut()) {
@@ -445,7 +463,7 @@ impl History {
     }
 
     /// Notes that a node which has just released an address had stopped serving it earlier: `since` then, for this `cause`.
-    pub fn backdate(&mut self, address: IpAddr, node: Member, (since, cause): (Instant, &Obstacle)) {
+    pub fn backdate(&mut self, address: IpAddr, node: Member, since: Instant, cause: &Obstacle) {
         if let Some(pending) = self.pending.get_mut(&address)
             && pending.from == Some(node)
         {
@@ -581,15 +599,10 @@ impl History {
         !arrived.is_empty()
     }
 
-    /// Why the node `here` is acquiring an address right now, or releasing it. The move is not complete yet, so its entry may
+    /// Why this node is acquiring an address right now, or releasing it. The move is not complete yet, so its entry may
     /// give another reason.
-    pub fn reason_now(
-        &self,
-        now: Instant,
-        (here, address): (Member, IpAddr),
-        acquiring: bool,
-        evidence: &dyn Evidence,
-    ) -> Reason {
+    pub fn reason_now(&self, now: Instant, change: LocalChange, evidence: &dyn Evidence) -> Reason {
+        let LocalChange { here, address, acquiring } = change;
         let manual = evidence.manual_move(address).map(|(target, _)| target);
         let from = if acquiring { self.holder(address).filter(|holder| *holder != here) } else { Some(here) };
         // Where a released address goes is known only for a manual move.

@@ -44,6 +44,15 @@ const TURN_AFTER: Duration = RETRY.times(1 << DOUBLINGS_MAX);
 /// A first failure is retried after this, and does not count: an interface may just have come or gone.
 const QUICK_RETRY: Duration = Duration::from_millis(10);
 
+/// What has accepted or refused an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gate {
+    /// The kernel, when the address was added to an interface.
+    Kernel,
+    /// A script that runs when this node takes the address.
+    Script,
+}
+
 /// An address that this host could not serve.
 ///
 /// A failure that counts starts up to three periods, which `poll_refusals` ends one by one: `retry_at` (no attempt before
@@ -293,11 +302,10 @@ impl Reconciler {
         // `Unchanged` means that the kernel was in the wanted state already.
         let succeeded = matches!(result, Ok(()) | Err(AddressError::Unchanged));
         if adding {
-            let by_script = false;
             if succeeded {
-                self.accept(address, by_script);
+                self.accept(address, Gate::Kernel);
             } else {
-                self.refuse(now, address, by_script);
+                self.refuse(now, address, Gate::Kernel);
             }
         } else if !succeeded {
             // The address is not marked until the retry is due, or the caller would repeat the removal without a pause.
@@ -320,17 +328,18 @@ impl Reconciler {
         self.refusals.get(&address).filter(|refusal| refusal.is_withheld())
     }
 
-    /// Records that a script (if `by_script`) or else the kernel has accepted an address. That ends only a refusal by the
-    /// same one of the two.
-    pub fn accept(&mut self, address: IpAddr, by_script: bool) {
+    /// Records that a script or the kernel has accepted an address. That ends only a refusal by the same one of the two.
+    pub fn accept(&mut self, address: IpAddr, gate: Gate) {
+        let by_script = gate == Gate::Script;
         if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
             self.refusals.remove(&address);
             self.revision += 1;
         }
     }
 
-    /// Records that a script (if `by_script`) or else the kernel has refused an address.
-    pub fn refuse(&mut self, now: Instant, address: IpAddr, by_script: bool) {
+    /// Records that a script or the kernel has refused an address.
+    pub fn refuse(&mut self, now: Instant, address: IpAddr, gate: Gate) {
+        let by_script = gate == Gate::Script;
         let refusal = match self.refusals.get(&address) {
             // An attempt that was brought forward has failed, so the retry returns to its regular time.
             Some(&earlier) if now < earlier.counts_from => {
@@ -425,8 +434,7 @@ mod tests {
     const ADDRESS: IpAddr = IpAddr::V4(core::net::Ipv4Addr::new(10, 0, 0, 1));
 
     fn kernel_refuses(reconciler: &mut Reconciler, now: Instant) {
-        let by_script = false;
-        reconciler.refuse(now, ADDRESS, by_script);
+        reconciler.refuse(now, ADDRESS, Gate::Kernel);
     }
 
     /// A reconciler whose kernel has refused [`ADDRESS`] this often, all at the start.
@@ -479,14 +487,14 @@ mod tests {
         let now = Instant::START;
         let address = IpAddr::from([10, 0, 0, 1]);
         let mut host = Reconciler::default();
-        host.refuse(now, address, false);
-        host.refuse(now, address, false);
+        host.refuse(now, address, Gate::Kernel);
+        host.refuse(now, address, Gate::Kernel);
         host.retry_soon(now, address);
 
         host.end_backoffs(now, |_| true);
         assert!(!host.refuses(address));
 
-        host.refuse(now, address, false);
+        host.refuse(now, address, Gate::Kernel);
         assert!(host.refuses(address));
     }
 }

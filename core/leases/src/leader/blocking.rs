@@ -36,6 +36,14 @@ use standin_base::time::{Duration, Instant};
 use super::{Leader, View};
 use crate::{Member, Members, Plant};
 
+/// What the leader should do about a voter that it has been waiting for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Advice {
+    KeepLeading,
+    /// The voter has been unreachable for so long that the leader should hand over, if `better_leader` finds a successor.
+    HandOver,
+}
+
 /// How long a node may be reachable only by others before the leader looks for a successor.
 pub(super) const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
 /// How long a node may block before it is excluded.
@@ -100,9 +108,8 @@ impl Leader {
 
     /// Tracks how long a voter has blocked the leader, and begins or ends its exclusion.
     ///
-    /// The result is not whether the voter blocks. It is true if the voter has been unreachable for so long that `Leader::poll`
-    /// should hand over, provided that `better_leader` finds a successor. It is false for a voter that was excluded already.
-    pub(super) fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> bool {
+    /// A voter that was excluded already is never a reason to hand over.
+    pub(super) fn track_blocking(&mut self, view: &View<'_>, voter: Member) -> Advice {
         let now = view.now;
         let is_reachable = view.reaches(voter);
         let is_expired = self.is_expired(voter);
@@ -124,19 +131,20 @@ impl Leader {
             {
                 blocked.end_exclusion();
             }
-            return false;
+            return Advice::KeepLeading;
         }
 
         // A revoked voter that only others reach blocks nothing, but it may be the only one that can serve some address.
         // This leader can assign it nothing, whereas a successor that reaches it could. So the leader hands over as in rule 1,
         // but only after 1 s, since no failover is waiting. It does not exclude the voter, which has no address to give up.
         if is_expired && !is_reachable && view.better_leader(voter).is_some() {
-            return blocked.keep_waiting(now) >= BLOCKED_MAX;
+            let waited = blocked.keep_waiting(now);
+            return if waited >= BLOCKED_MAX { Advice::HandOver } else { Advice::KeepLeading };
         }
 
         if !is_blocking {
             blocked.since = None;
-            return false;
+            return Advice::KeepLeading;
         }
 
         let waited = blocked.keep_waiting(now);
@@ -149,7 +157,11 @@ impl Leader {
         }
 
         // Rule 1. `lengthened` scales the time up for long leases.
-        !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX)
+        if !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX) {
+            Advice::HandOver
+        } else {
+            Advice::KeepLeading
+        }
     }
 
     /// Whether a voter has not reported in this term, or has a lease and an assignment that it has not acknowledged.

@@ -9,6 +9,7 @@
 use alloc::sync::Arc;
 
 use super::*;
+use crate::grants::{GrantRequest, HeartbeatId};
 use crate::message::Lists;
 
 /// The leading node.
@@ -41,8 +42,9 @@ impl Fixture {
 
     /// The leader grants the heartbeat with this number of a node's first incarnation, and so reaches it for a second.
     fn grant(&mut self, now: Instant, member: Member, heartbeat: u64) {
-        // `true` makes the node eligible for the grant.
-        self.grants.request(now, member, (1, heartbeat), Duration::from_secs(1), true);
+        let heartbeat = HeartbeatId { incarnation: 1, number: heartbeat };
+        let length = Duration::from_secs(1);
+        self.grants.grant_or_deny(now, GrantRequest { from: member, heartbeat, length, is_eligible: true });
     }
 
     /// Runs one round, and returns the messages that it sends to single nodes.

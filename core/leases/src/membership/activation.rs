@@ -9,7 +9,7 @@
 //! The only entry point is `activate`. It relies on:
 //!
 //! - `Adoption`, the caller's verdict: `Later` continues the old list, `Restart` does not, and `Foreign` is another cluster's.
-//! - `Leases::adopt_voters` (`voters.rs`), which replaces the voters, and does the starting over.
+//! - `Leases::continue_with_voters` and `start_over_with_voters` (`voters.rs`), which replace the voters.
 //! - `two_nodes.rs`, for the end of a *pair*, which is two voters of which either is a quorum and can grant itself a lease.
 //! - `membership.rs`, for the fields and for `constrain`, which tells the leases whether this node votes and is in a pair.
 //!   A node is *blank* while it has no committed list, and `promised` is the latest version that it has accepted.
@@ -20,7 +20,7 @@ use standin_base::time::Instant;
 
 use super::Membership;
 use super::adoption::Adoption;
-use super::two_nodes::is_in_pair;
+use super::two_nodes::follows_two_node_rule;
 use crate::node_list::{ListVersion, NodeList};
 use crate::{Effect, Leases};
 
@@ -58,13 +58,19 @@ impl Membership {
         // A list of an older format does not state the two-node rule, so a pair goes on while its voters stay the same.
         let keeps_unstated_rule =
             list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
-        self.is_pair = is_in_pair(&list, self.me, &self.configured) || (self.is_pair && keeps_unstated_rule);
+        self.is_pair =
+            follows_two_node_rule(&list, self.me, &self.configured) || (self.is_pair && keeps_unstated_rule);
         self.forget_removed_nodes(&list, leases);
 
-        leases.adopt_voters(now, (me, list.voters().collect()), start_over, out);
+        let voters = list.voters().collect();
+        if start_over {
+            leases.start_over_with_voters(now, me, voters, out);
+        } else {
+            leases.continue_with_voters(now, voters);
+        }
         if let Some(limit) = lease_limit {
             // Another node has ended this node's pair. The lease lasts only as far as the partner has granted it, and this
-            // node's revocation of the partner no longer counts. This must follow `adopt_voters`, which carries the lease over.
+            // node's revocation of the partner no longer counts. This must follow the switch, which carries the lease over.
             leases.lease.limit_carried_over(limit);
             self.reinstate_partner(leases);
         }
@@ -151,7 +157,11 @@ impl Membership {
         self.removed_by = Some(list);
         self.is_pair = false;
         self.changed = true;
-        leases.adopt_voters(now, (me, voters), start_over, out);
+        if start_over {
+            leases.start_over_with_voters(now, me, voters, out);
+        } else {
+            leases.continue_with_voters(now, voters);
+        }
         self.constrain(now, leases);
     }
 }

@@ -12,14 +12,14 @@
 //!
 //! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has its additional rules.
 //!
-//! `Membership::poll` calls `lead` while this node leads and has a lease. This file relies on:
+//! `Membership::poll` calls `poll_list_changes` while this node leads and has a lease. This file relies on:
 //!
 //! - `membership.rs`: `list` is the committed list, and `configured` the nodes that it should have. `accept` and `acknowledge`
 //!   are a follower's steps, which the leader takes too. `receive` records the acknowledgements of the others.
 //! - `heartbeats.rs`: `peer` and `digest_of` give a node's last heartbeat and the digest of its configuration, or `None` if the
 //!   node is down. A node `disagrees` if it runs with another digest than this node.
-//! - `two_nodes.rs`: `awaits_pair` means that only two voters are left and configured, but the two-node rule has not begun.
-//!   `is_unstated_pair` means that the rule applies, but the list is of a format that could not state it.
+//! - `two_nodes.rs`: `has_yet_to_begin_pair` means that only two voters are left and configured, but the two-node rule has
+//!   not begun. `is_pair_under_older_format` means that the rule applies, but the list's format could not state it.
 //! - `Leases`: `voters_are_settled` ends the wait of rule 2. `is_expired` and `is_drained` are the leader's knowledge that a
 //!   node's lease has expired, and that it has no address.
 //!
@@ -37,6 +37,16 @@ use super::{MISMATCH_GRACE, Membership, nodes_digest};
 use crate::message::{Message, Term};
 use crate::node_list::{ListVersion, NODES_MAX, NodeList};
 use crate::{Effect, Leases, Member, Plant};
+
+/// What the leader does next about the list.
+enum NextStep {
+    /// It wants to commit this list, whose version is not set yet.
+    Propose(NodeList),
+    /// It is the last node to leave. A leader never removes itself, so it lets the next leader do that.
+    HandOver,
+    /// The committed list needs no change, or none can be made now.
+    Wait,
+}
 
 /// How long the leader waits for live voters beyond both majorities, so that a voter with a slow disk does not fall behind the
 /// others' list. The wait counts from `Proposal::since`, not from when the majorities were reached.
@@ -79,14 +89,22 @@ impl Proposal {
 
 impl Membership {
     /// One round of the leader: proposes the next list, and repeats or commits that proposal.
-    pub(super) fn lead(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+    pub(super) fn poll_list_changes(&mut self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
         if let Some(digest) = self.poll_outvoted(now) {
             // A node with the prevailing configuration takes over, because that may not even name this node.
             leases.transfer_leadership_among(now, |member| self.has_configuration(now, *member, digest), out);
             return;
         }
 
-        let Some(wanted) = self.wanted_list(now, leases, out) else {
+        let wanted = match self.next_step(now, leases) {
+            NextStep::Propose(list) => Some(list),
+            NextStep::HandOver => {
+                leases.transfer_leadership_among(now, |member| self.is_staying_voter(*member), out);
+                None
+            }
+            NextStep::Wait => None,
+        };
+        let Some(wanted) = wanted else {
             // Dropping a proposal is safe, because only its proposer could commit it.
             self.proposal = None;
             return;
@@ -102,49 +120,47 @@ impl Membership {
         self.drive_proposal(now, leases, out);
     }
 
-    /// The list that this node wants to commit now, if any. Its version is not set yet. This may transfer the leadership.
-    fn wanted_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
+    /// Decides what this node does next about the list.
+    fn next_step(&self, now: Instant, leases: &Leases) -> NextStep {
         // Rule 2. The list that begins a pair changes no voter, so it need not wait for earlier leases.
-        if !leases.voters_are_settled(now) && !self.awaits_pair() {
-            return None;
+        if !leases.voters_are_settled(now) && !self.has_yet_to_begin_pair() {
+            return NextStep::Wait;
         }
 
-        // Instead of choosing a list, this node may hand over its leadership.
-        let mut list = self.next_list(now, leases, out)?;
-        if !leases.leads() {
-            return None;
+        match self.next_step_for_nodes(now, leases) {
+            NextStep::Propose(_) if !leases.leads() => NextStep::Wait,
+            NextStep::Propose(mut list) => {
+                list.set_two_node_rule(self.proposal_needs_two_node_rule(&list, leases));
+                NextStep::Propose(list)
+            }
+            step @ (NextStep::HandOver | NextStep::Wait) => step,
         }
-
-        list.set_two_node_rule(self.is_pair_under(&list, leases));
-        Some(list)
     }
 
-    /// The nodes of the next list; `None` if the committed one needs no change, or none can be made now. A leader that is the
-    /// last node to leave transfers its leadership here.
-    fn next_list(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) -> Option<NodeList> {
+    /// The next step towards the configured nodes. The caller sets the two-node rule of a proposed list.
+    fn next_step_for_nodes(&self, now: Instant, leases: &Leases) -> NextStep {
         // Before anything changes, the present nodes commit their first list, or what an older format did not store.
-        if self.is_blank() || self.list.identity.is_none() || self.is_unstated_pair() {
-            return Some(self.list.clone());
+        if self.is_blank() || self.list.identity.is_none() || self.is_pair_under_older_format() {
+            return NextStep::Propose(self.list.clone());
         }
         if !self.all_configured_agree(now) {
-            return None;
+            return NextStep::Wait;
         }
         if !self.list.has_staying_nodes(&self.configured) {
-            return self.list_with_marked_nodes(now, leases);
+            return self.list_with_marked_nodes(now, leases).map_or(NextStep::Wait, NextStep::Propose);
         }
-        if self.awaits_pair() {
+        if self.has_yet_to_begin_pair() {
             // The nodes stay as they are, and the caller adds the two-node rule.
-            return Some(self.list.clone());
+            return NextStep::Propose(self.list.clone());
         }
 
         let Some(changed) = self.change_one_vote(now, leases) else {
-            self.hand_over_if_last_to_leave(now, leases, out);
-            return None;
+            return if self.is_last_to_leave() { NextStep::HandOver } else { NextStep::Wait };
         };
 
         // Rule 3: a leader's first list changes no vote.
         let has_own_list = self.list.version.term == leases.term();
-        if has_own_list { Some(changed) } else { Some(self.list.clone()) }
+        NextStep::Propose(if has_own_list { changed } else { self.list.clone() })
     }
 
     /// The list that begins a change: it adds the new nodes without a vote, and marks the unconfigured ones as leaving.
@@ -159,12 +175,10 @@ impl Membership {
         (list.iter().count() <= NODES_MAX).then_some(list)
     }
 
-    /// A leader never removes itself. Once it is the only leaving node, it lets the next leader do that.
-    fn hand_over_if_last_to_leave(&self, now: Instant, leases: &mut Leases, out: &mut Vec<Effect>) {
+    /// Whether this node is leaving, and no other is.
+    fn is_last_to_leave(&self) -> bool {
         let others_stay = self.list.iter().all(|(_, entry)| entry.stays || entry.address == self.me);
-        if others_stay && !self.stays() {
-            leases.transfer_leadership_among(now, |member| self.is_staying_voter(*member), out);
-        }
+        others_stay && !self.stays()
     }
 
     fn is_staying_voter(&self, member: Member) -> bool {

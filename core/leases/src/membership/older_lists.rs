@@ -61,7 +61,7 @@ impl Membership {
     pub(super) fn doubts_own_quorum(&self) -> bool {
         // A file that states the two-node rule was written for two voters, so it has lost none. An unstated pair has two
         // voters without that statement, and may be the remains of three.
-        self.is_in_doubt && (self.list.voters().count() == 1 || self.is_unstated_pair())
+        self.is_in_doubt && (self.list.voters().count() == 1 || self.is_pair_under_older_format())
     }
 
     /// Whether this node's list is what is left of `whole` after a cut: the same version, with only its first nodes.

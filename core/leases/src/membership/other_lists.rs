@@ -27,6 +27,17 @@ use crate::message::Message;
 use crate::node_list::NodeList;
 use crate::{Effect, Leases};
 
+/// The list that a node is known to use.
+#[derive(Clone, Copy, Debug)]
+pub struct KnownList<'a> {
+    /// The node's address.
+    pub node: IpAddr,
+    /// Its list.
+    pub list: &'a NodeList,
+    /// Whether the node is active under that list, so that it may serve addresses.
+    pub is_active: bool,
+}
+
 /// How often a node without a lease asks for the others' lists. It is well below [`PEER_TIMEOUT`], for which an answer counts.
 const ASK_INTERVAL: Duration = Duration::from_millis(400);
 
@@ -39,17 +50,17 @@ pub(super) struct ReceivedList {
 }
 
 impl Membership {
-    /// This node, and then each configured node whose list is known: its address, its list, and whether it is active.
+    /// The list of this node, and then that of each configured node whose list is known.
     pub fn known_lists<'m>(
         &'m self,
         now: Instant,
         leases: &Leases,
-    ) -> impl Iterator<Item = (IpAddr, &'m NodeList, bool)> + use<'m> {
-        let own = (self.me, self.latest(), leases.is_active(now));
+    ) -> impl Iterator<Item = KnownList<'m>> + use<'m> {
+        let own = KnownList { node: self.me, list: self.latest(), is_active: leases.is_active(now) };
         let others = self.configured.iter().filter(|node| **node != self.me).filter_map(move |&node| {
             let list = self.list_of(now, node)?;
             let is_active = self.is_peer_active(now, node) || self.is_active_elsewhere(now, node);
-            Some((node, list, is_active))
+            Some(KnownList { node, list, is_active })
         });
         iter::once(own).chain(others)
     }

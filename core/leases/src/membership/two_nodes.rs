@@ -32,8 +32,10 @@
 //!   format 1 or 2 does not state the rule, so this guesses, and `self.is_pair` also follows the configuration.
 //! - `leases.partner()`: the other voter. `Membership::constrain` passes `self.is_pair` to the leases, and a daemon with
 //!   `standin.toml` always requires admission (`admission.rs`), so there this is `Some` while `self.is_pair`.
-//! - `awaits_pair`: only two voters are left and configured, but `self.is_pair` is still false. The next list begins the rule.
-//! - `is_unstated_pair`: `self.is_pair` is true, but the list does not state the rule. The next list only records it.
+//! - `has_yet_to_begin_pair`: only two voters are left and configured, but `self.is_pair` is still false. The next list
+//!   begins the rule.
+//! - `is_pair_under_older_format`: `self.is_pair` is true, but the list does not state the rule. The next list only
+//!   records it.
 //!
 //! # Context
 //!
@@ -59,7 +61,7 @@ use crate::timing::with_drift;
 use crate::{Leases, Member, Plant};
 
 /// Whether the node `me` follows the two-node rule under a list.
-pub(super) fn is_in_pair(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
+pub(super) fn follows_two_node_rule(list: &NodeList, me: IpAddr, configured: &[IpAddr]) -> bool {
     // A list that was stored in format 1 or 2 does not state the rule, and leaves it to the configuration.
     let is_configured_pair = list.two_node_rule.is_none() && list.has_two_voters(configured);
     list.is_voter(me) && (list.is_pair() || is_configured_pair)
@@ -73,7 +75,7 @@ impl Membership {
     /// was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
     /// A configuration that only removes or replaces the partner causes no wait.
     pub const fn require_contact(&mut self) {
-        self.awaits_contact = self.is_growing_pair();
+        self.awaits_contact = self.is_pair_configured_to_grow();
     }
 
     /// Ends the wait that [`require_contact`](Self::require_contact) has begun, because beacons have been switched on.
@@ -88,7 +90,7 @@ impl Membership {
         self.awaits_contact || self.doubts_own_quorum()
     }
 
-    const fn is_growing_pair(&self) -> bool {
+    const fn is_pair_configured_to_grow(&self) -> bool {
         self.is_pair && self.configured.len() > 2
     }
 
@@ -100,7 +102,7 @@ impl Membership {
         }
 
         let has_contact = self.configured.iter().any(|node| self.knows_no_later_list(now, *node));
-        if has_contact || !self.is_growing_pair() {
+        if has_contact || !self.is_pair_configured_to_grow() {
             self.awaits_contact = false;
         }
     }
@@ -121,23 +123,23 @@ impl Membership {
 // Beginning a pair.
 impl Membership {
     /// Whether two voters still need each other although the configuration names only them.
-    pub(super) fn awaits_pair(&self) -> bool {
+    pub(super) fn has_yet_to_begin_pair(&self) -> bool {
         !self.is_pair
             && self.list.has_two_voters(&self.configured)
             && self.list.has_staying_nodes(&self.configured)
     }
 
     /// Whether the two-node rule applies, but the committed list is of a release that did not state it.
-    pub(super) const fn is_unstated_pair(&self) -> bool {
+    pub(super) const fn is_pair_under_older_format(&self) -> bool {
         self.is_pair && self.list.two_node_rule.is_none()
     }
 
     /// Whether the two-node rule is to apply under `next`, which this node is about to propose.
-    pub(super) fn is_pair_under(&self, next: &NodeList, leases: &Leases) -> bool {
+    pub(super) fn proposal_needs_two_node_rule(&self, next: &NodeList, leases: &Leases) -> bool {
         if next.has_same_voters(&self.list) {
             // Lowering the quorum is a change, and a leader's first list makes none.
             let has_own_list = self.list.version.term == leases.term();
-            return self.is_pair || (self.awaits_pair() && has_own_list);
+            return self.is_pair || (self.has_yet_to_begin_pair() && has_own_list);
         }
 
         // A single voter becomes a pair in one step: it leaves no majority behind, and the node that it promotes has to
@@ -151,7 +153,7 @@ impl Membership {
     pub(super) fn hasten_pair(&mut self) {
         let has_accepted_two_voters =
             self.accepted.as_ref().is_some_and(|accepted| accepted.list.has_two_voters(&self.configured));
-        if self.awaits_pair() || (!self.is_pair && has_accepted_two_voters) {
+        if self.has_yet_to_begin_pair() || (!self.is_pair && has_accepted_two_voters) {
             self.polled_at = Instant::START;
         }
     }
@@ -160,7 +162,7 @@ impl Membership {
 // Ending a pair.
 impl Membership {
     /// Whether this node is in a pair to which `next` gives more voters.
-    fn grows_pair(&self, next: &NodeList) -> bool {
+    fn adds_voter_to_pair(&self, next: &NodeList) -> bool {
         self.is_pair && next.voters().count() > 2
     }
 
@@ -172,7 +174,7 @@ impl Membership {
         leases: &Leases,
         counts: impl Fn(IpAddr) -> bool,
     ) -> bool {
-        if !self.grows_pair(next) || leases.plants.has(Plant::BothHalvesGrow) {
+        if !self.adds_voter_to_pair(next) || leases.plants.has(Plant::BothHalvesGrow) {
             return true;
         }
 
@@ -240,7 +242,10 @@ impl Membership {
     /// The node that commits needs no limit: it stops granting itself leases at the commit, so rule 2 covers its last one.
     pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
         let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.version);
-        if !self.grows_pair(next) || is_own_commit || leases.plants.has(Plant::LatePartnerKeepsItsLease) {
+        if !self.adds_voter_to_pair(next)
+            || is_own_commit
+            || leases.plants.has(Plant::LatePartnerKeepsItsLease)
+        {
             return None;
         }
 

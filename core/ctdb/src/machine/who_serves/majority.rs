@@ -11,7 +11,7 @@ use standin_base::machine::Datagram;
 use standin_base::time::{Duration, Instant};
 use standin_leases::message::{Addresses, Envelope, Lists, Message, ObsoleteHeartbeat};
 use standin_leases::timing::{EXTERNAL_GRANT, LONGEST, Timing};
-use standin_leases::{Config, Effect, Input, Leases, Member};
+use standin_leases::{Config, Effect, ForeignMessage, Input, Leases, Member};
 
 use super::super::super::context::{Cx, Wake, cx};
 use super::super::super::jobs::Purpose;
@@ -392,9 +392,11 @@ impl Quorum {
             return via.daemon.yield_to_leases(now, via.out, peer.ip(), message);
         }
         let waited = self.leases.defers_to_foreign_list(now);
-        let (mut effects, first) = (Vec::new(), self.voters > said.voters);
+        let mut effects = Vec::new();
+        let own_list_prevails = self.voters > said.voters;
         let before = Seen::of(&self.leases);
-        let answer = self.leases.handle_foreign(now, (from.map(member), message), first, &mut effects);
+        let foreign = ForeignMessage { from: from.map(member), message, own_list_prevails };
+        let answer = self.leases.handle_foreign(now, foreign, &mut effects);
         Seen::of(&self.leases).tell_since(&before, via.out);
         if !waited && self.leases.defers_to_foreign_list(now) {
             via.out.notice(Notice::ServedElsewhere { at: peer.ip() });

@@ -10,7 +10,7 @@ use standin_base::host::{AddressError, Fact, Job, Placed};
 use standin_base::time::Instant;
 use standin_leases::Input;
 use standin_leases::addresses::kernel::Change;
-use standin_leases::addresses::reconcile::{Step, Then};
+use standin_leases::addresses::reconcile::{Gate, Step, Then};
 use standin_leases::message::Lists;
 use standin_leases::ranks::Rank;
 
@@ -171,9 +171,9 @@ impl Daemon {
     ) {
         self.answer_moves(out, address, ended);
         if ended == Ended::Ok {
-            self.reconciler.accept(address, true);
+            self.reconciler.accept(address, Gate::Script);
         } else if ended == Ended::Failed && self.rules.leased(address) == Some(true) {
-            self.reconciler.refuse(now, address, true);
+            self.reconciler.refuse(now, address, Gate::Script);
         }
     }
 }

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
 use standin_core::time::{Duration, Instant};
-use standin_leases::membership::{Advertisement, Membership, Refusal};
+use standin_leases::membership::{Advertisement, Incoming, Membership, Refusal, Routing};
 use standin_leases::message::{Envelope, Message, Term};
 use standin_leases::node_list::{Entry, ListVersion, NodeList};
 use standin_leases::timing::Timing;
-use standin_leases::{Effect, Input, Leases, Member, Plants, node_list_file};
+use standin_leases::{Effect, ForeignMessage, Input, Leases, Member, Plants, node_list_file};
 
 use super::beacons::Beacon;
 
@@ -308,14 +308,15 @@ impl Hosts {
 
     /// Passes a message on as the daemon does. All files name the same addresses, so no cluster is ignored as unrelated.
     fn receive(&mut self, at: usize, from: usize, envelope: Envelope, says: Advertisement) {
-        let (sender, mut is_handled) = (address(from), true);
+        let (sender, mut routing) = (address(from), Routing::Consumed);
         self.run(at, |now, daemon, out| {
             if let Some((Kind::Proposal | Kind::Acknowledgement, version)) = list_message(&envelope.message) {
                 daemon.received.insert(from, version);
             }
-            is_handled = daemon.membership.receive(now, (sender, &envelope), says, &mut daemon.leases, out);
+            let incoming = Incoming { from: sender, envelope: &envelope, advertisement: says };
+            routing = daemon.membership.receive(now, incoming, &mut daemon.leases, out);
         });
-        if is_handled {
+        if routing == Routing::Consumed {
             return;
         }
         self.run(at, |now, Daemon { leases, membership, header, .. }, out| {
@@ -323,8 +324,9 @@ impl Hosts {
             if member == Some(envelope.from) && envelope.voters == header.1 {
                 return leases.handle(now, Input::Received(envelope.from, envelope.message), out);
             }
-            let wins = membership.prevails_over(now, sender, envelope.voters);
-            let reply = leases.handle_foreign(now, (member, &envelope.message), wins, out);
+            let own_list_prevails = membership.prevails_over(now, sender, envelope.voters);
+            let foreign = ForeignMessage { from: member, message: &envelope.message, own_list_prevails };
+            let reply = leases.handle_foreign(now, foreign, out);
             out.extend(reply.map(|reply| Effect::SendToAddress(sender, reply)));
         });
     }

@@ -151,8 +151,7 @@ impl State {
         let mut versions = vec![(0, ListVersion::default())];
         for (at, daemon) in self.cluster.daemons() {
             let (host, membership) = (&self.cluster.hosts[at], &daemon.membership);
-            let (_, list, _) =
-                membership.known_lists(self.cluster.now, &daemon.leases).next().expect("its own");
+            let list = membership.known_lists(self.cluster.now, &daemon.leases).next().expect("its own").list;
             key.extend([at as u8, host.file, host.joins_only.into()]);
             key.extend([nodes(list, |_| true), nodes(list, |it| it.votes), nodes(list, |it| it.stays)]);
             versions.push((membership.advertisement().founded, list.version));
