@@ -12,10 +12,10 @@
 //! Both hosts apply the same order, so the one that ranks higher keeps serving. This file only repairs a split brain;
 //! [`rivals`](super::rivals) prevents it.
 //!
-//! Each `Link` owns one `Conflicts`. `receiving.rs` calls `hear` and `record_release`, and has `rivals` bar what this node
-//! yields. `link.rs` sends the echoes, and `mod.rs` expires conflicts. A `Sender` (`frame.rs`) is how a beacon describes its
-//! node: `founded` dates its cluster, `generation` counts forced quorums, and `daemon` tells clones with one node address
-//! apart.
+//! Each `Link` owns one `Conflicts`. `receiving.rs` calls `record_hold` and `record_release`, and has `rivals` bar what this
+//! node yields. `link.rs` sends the echoes, and `mod.rs` expires conflicts. A `Sender` (`frame.rs`) is how a beacon
+//! describes its node: `founded` dates its cluster, `generation` counts forced quorums, and `daemon` tells clones with one
+//! node address apart.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -93,19 +93,52 @@ fn echo_age(now: Instant, header: &Header<'_>, own: &Sender) -> Option<Duration>
     Some(echo.stamp.age(now))
 }
 
+/// This node's side of a conflict.
+#[derive(Clone, Copy)]
+pub(super) struct OwnHold<'a> {
+    pub(super) sender: &'a Sender,
+    /// For how long this node has held the address, as its beacons state it.
+    pub(super) age: Duration,
+}
+
+/// The contender's side of a conflict, from the beacon that has just arrived.
+#[derive(Clone, Copy)]
+pub(super) struct OtherHold<'a> {
+    pub(super) header: &'a Header<'a>,
+    /// For how long the contender has held the address.
+    pub(super) age: Duration,
+}
+
+/// What this node has to do with a contested address.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// This node ranks higher, or the conflict is not decided yet.
+    Keep,
+    Yield,
+}
+
+/// An address that this node serves, and another host holds too.
+pub(super) struct Contested {
+    /// The other host's node address.
+    pub(super) holder: IpAddr,
+    pub(super) address: IpAddr,
+}
+
 impl Conflicts {
-    /// Records a beacon that holds an address which this node serves too. Returns whether this node has to yield.
-    ///
-    /// `own_age` and `other_age` say for how long each has held the address, as their beacons state it.
-    pub(super) fn hear(
+    /// Records a beacon that holds an address which this node serves too, and decides whether this node has to yield.
+    pub(super) fn record_hold(
         &mut self,
         now: Instant,
         address: IpAddr,
-        (own, own_age): (&Sender, Duration),
-        (header, other_age): (&Header<'_>, Duration),
-    ) -> bool {
+        own_hold: OwnHold<'_>,
+        other_hold: OtherHold<'_>,
+    ) -> Outcome {
+        let own = own_hold.sender;
+        let header = other_hold.header;
         let other = &header.sender;
-        let Some(contender) = Contender::find_or_add(&mut self.contenders, other) else { return false };
+        let Some(contender) = Contender::find_or_add(&mut self.contenders, other) else {
+            return Outcome::Keep;
+        };
         contender.stamp = header.sent;
         let is_new = !contender.addresses.contains_key(&address);
         let conflict = contender.addresses.entry(address).or_default();
@@ -123,27 +156,27 @@ impl Conflicts {
         }
 
         // Without a recent echo the contender may be deaf, or its beacon may be stale.
-        let Some(echo_age) = echo_age.filter(|age| *age <= RECENT) else { return false };
+        let Some(echo_age) = echo_age.filter(|age| *age <= RECENT) else { return Outcome::Keep };
         let run_length = conflict.record_echo(now);
 
         if own.needs_majority {
-            return false;
+            return Outcome::Keep;
         }
 
         // The daemons decide between clones, which have the same node address.
         let loses_ties = (own.address, own.daemon) > (other.address, other.daemon);
-        let ages_differ = other_age.0.abs_diff(own_age.0) > AGE_MARGIN.0;
-        let is_junior = if ages_differ { own_age < other_age } else { loses_ties };
+        let ages_differ = other_hold.age.0.abs_diff(own_hold.age.0) > AGE_MARGIN.0;
+        let is_junior = if ages_differ { own_hold.age < other_hold.age } else { loses_ties };
         let wait = match own_rank {
             Ordering::Less => REPEAT,
             Ordering::Equal if is_junior => REPEAT,
             Ordering::Equal if loses_ties => TIE_BREAK,
-            Ordering::Equal | Ordering::Greater => return false,
+            Ordering::Equal | Ordering::Greater => return Outcome::Keep,
         };
 
         // The contender gets time to yield first. It must still hold the address after it has received a beacon that this
         // node sent at least `wait` after the first echo.
-        run_length >= echo_age + wait
+        if run_length >= echo_age + wait { Outcome::Yield } else { Outcome::Keep }
     }
 
     /// Forgets the conflicts that have ended. Returns the addresses that this node has kept and the contender has not.
@@ -176,7 +209,7 @@ impl Conflicts {
     }
 
     /// The interval between broadcasts, if the regular ones are too few.
-    pub(super) fn urgency(&self, now: Instant) -> Option<Duration> {
+    pub(super) fn urgent_interval(&self, now: Instant) -> Option<Duration> {
         (now < self.urgent_until && !self.is_empty()).then_some(REPEAT)
     }
 
@@ -184,10 +217,13 @@ impl Conflicts {
         self.contenders.is_empty()
     }
 
-    /// The node address of each other holder, with each contested address.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, IpAddr)> {
+    /// Each contested address, once for each other holder.
+    pub(super) fn contested(&self) -> impl Iterator<Item = Contested> {
         self.contenders.iter().flat_map(|contender| {
-            contender.addresses.keys().map(|address| (contender.sender.address, *address))
+            contender
+                .addresses
+                .keys()
+                .map(|address| Contested { holder: contender.sender.address, address: *address })
         })
     }
 }
@@ -313,8 +349,9 @@ mod tests {
                 return;
             };
 
-            let own = (&self.sender, self.age(millis));
-            if self.conflicts.hear(instant(millis), host(99), own, (&beacon.header, beacon.age)) {
+            let own = OwnHold { sender: &self.sender, age: self.age(millis) };
+            let other = OtherHold { header: &beacon.header, age: beacon.age };
+            if self.conflicts.record_hold(instant(millis), host(99), own, other) == Outcome::Yield {
                 self.yielded_at.get_or_insert(millis);
             }
         }
@@ -323,7 +360,7 @@ mod tests {
             let Some(delay) = self.delay else { return };
             let now = instant(millis);
             let interval =
-                self.conflicts.urgency(now).map_or(REGULAR_INTERVAL, |interval| interval.0 / 1_000);
+                self.conflicts.urgent_interval(now).map_or(REGULAR_INTERVAL, |interval| interval.0 / 1_000);
             let is_due = millis == 0 || millis - self.sent_at >= interval;
             if !is_due || self.yielded_at.is_some() {
                 return;
@@ -333,7 +370,7 @@ mod tests {
                 sender: self.sender,
                 grant: AGE_MARGIN,
                 flags: Flags::empty(),
-                sent: Stamp::of(now),
+                sent: Stamp::at(now),
                 echoes: self.conflicts.echoes(),
                 gateways: &[],
             };

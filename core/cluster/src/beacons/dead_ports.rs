@@ -130,12 +130,12 @@ impl DeadPorts {
     }
 
     /// Whether a peer should reply to pings on an interface's link.
-    pub(crate) fn expects(&self, peer: IpAddr, interface: &str) -> bool {
-        self.reports.contains_key(&peer) && !self.is_absent(peer, interface)
+    pub(crate) fn expects_replies_from(&self, peer: IpAddr, interface: &str) -> bool {
+        self.reports.contains_key(&peer) && !self.may_be_absent(peer, interface)
     }
 
     /// Whether a peer need not be on an interface's link.
-    pub(crate) fn is_absent(&self, peer: IpAddr, interface: &str) -> bool {
+    pub(crate) fn may_be_absent(&self, peer: IpAddr, interface: &str) -> bool {
         self.absent.get(interface).is_some_and(|nodes| nodes.contains(&peer))
     }
 
@@ -186,7 +186,7 @@ impl DeadPorts {
                 if contact.has_replied_within(now, PREVIOUS_REPLY) {
                     side += 1;
                 }
-            } else if self.is_absent(node, &link.name) {
+            } else if self.may_be_absent(node, &link.name) {
                 contact.missed_pings = 0;
             } else if !contact.is_lost() {
                 // A first burst starts with no misses, and a repeated one with one.
@@ -208,7 +208,7 @@ impl DeadPorts {
 
     /// Decides whether this node is cut off from a link, on which its side has `side` nodes.
     fn judge(&self, now: Instant, link: &mut Link, side: u16, is_isolated: bool, parts: &Parts<'_>) {
-        let is_outnumbered = link.lost().any(|node| self.is_outnumbered_by(node, side, parts.peers));
+        let is_outnumbered = link.lost_peers().any(|node| self.is_outnumbered_by(node, side, parts.peers));
         link.is_suspect = is_outnumbered || is_isolated;
 
         // Probes that failed before a repair of the host can uphold a verdict, but must not begin one.
@@ -271,7 +271,7 @@ impl Contact {
 
 impl Link {
     /// The peers that this node has lost on this link.
-    pub(crate) fn lost(&self) -> impl Iterator<Item = IpAddr> {
+    pub(crate) fn lost_peers(&self) -> impl Iterator<Item = IpAddr> {
         self.contacts.iter().filter(|(_, contact)| contact.is_lost()).map(|(node, _)| *node)
     }
 
@@ -372,7 +372,7 @@ impl Beacons {
 
         for (index, &side) in sides.iter().enumerate() {
             let link = &*links[index];
-            let is_alone = side == 1 && link.lost().next().is_some();
+            let is_alone = side == 1 && link.lost_peers().next().is_some();
             // The other interface is needed only to begin a verdict, not to uphold it.
             let is_isolated =
                 is_alone && (link.is_cut_off || has_better_port(link, &links, &sides, parts.local));
@@ -425,7 +425,7 @@ fn has_better_port(link: &Link, links: &[&mut Link], sides: &[u16], local: &Loca
 fn encode_losses(links: &[&mut Link], sides: &[u16], peers: &Peers) -> Vec<u8> {
     let mut largest_sides = SortedMap::<u32, u16>::new();
     for (link, &side) in links.iter().zip(sides) {
-        for peer in link.lost().filter_map(|node| peers.get(node)) {
+        for peer in link.lost_peers().filter_map(|node| peers.get(node)) {
             let largest = largest_sides.entry(peer.member.0).or_default();
             *largest = side.max(*largest);
         }

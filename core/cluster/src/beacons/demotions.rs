@@ -36,7 +36,7 @@ impl Demotions {
     }
 
     /// Takes in a beacon of the partner.
-    pub(super) fn hear(&mut self, now: Instant, header: &Header<'_>) {
+    pub(super) fn record_partner_flag(&mut self, now: Instant, header: &Header<'_>) {
         // The flag expires with the partner's grant, so that a partner that dies while demoting delays nothing for long.
         let is_demoting = header.flags.contains(Flags::DEMOTING);
         self.partner_until = if is_demoting { now + header.grant } else { now };

@@ -7,9 +7,9 @@
 //! their votes by that may still have leases, or even a majority, so the same applies to them.
 //!
 //! A *pair* is a cluster of two voters, either of which is a *quorum alone*: it can serve without the other. `Membership` has
-//! this node's node list. `mod.rs` calls `follow` and `follow_majority` when that changes, and `caught_up` for each
-//! heartbeat. `receiving.rs` calls `add` and `hear` for beacons. `senders.rs` and `rivals.rs` ask `contains`, and treat such
-//! a node as one of another cluster.
+//! this node's node list. `following.rs` calls `follow_pair` and `follow_majority` when that changes, and `mod.rs` calls
+//! `remove` for each heartbeat. `receiving.rs` calls `add` and `record_old_list_beacon` for beacons. `senders.rs` and
+//! `rivals.rs` ask `contains`, and treat such a node as one of another cluster.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -57,9 +57,16 @@ impl Unaware {
     }
 }
 
+/// Whether a change of voters has just left a node behind, which may go on serving under the earlier list.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LeftBehind {
+    Nobody,
+    Somebody,
+}
+
 impl FormerPartners {
-    /// Follows the node list. Returns whether a node may just have been left behind.
-    pub(super) fn follow(&mut self, now: Instant, own: IpAddr, membership: &Membership) -> bool {
+    /// Follows the node list. A node is left behind if its pair has just ended, and it may not know that.
+    pub(super) fn follow_pair(&mut self, now: Instant, own: IpAddr, membership: &Membership) -> LeftBehind {
         let list = membership.list();
         // The first tests the list itself, the second whether the two-node rule applies to this node now.
         let is_pair = list.is_pair() || membership.is_pair();
@@ -67,7 +74,7 @@ impl FormerPartners {
         let mut left_behind = core::mem::replace(&mut self.pair, pair);
         // This is also true if the last list was no pair.
         if left_behind.iter().all(|node| self.pair.contains(node)) {
-            return false;
+            return LeftBehind::Nobody;
         }
 
         // The pair has ended. This node knows that, and so does the leader that has made a committed list.
@@ -81,20 +88,20 @@ impl FormerPartners {
         for node in &left_behind {
             self.unaware.insert(*node, Unaware::since(now));
         }
-        !left_behind.is_empty()
+        if left_behind.is_empty() { LeftBehind::Nobody } else { LeftBehind::Somebody }
     }
 
-    /// Follows the node list. Returns whether this node has just gone from a majority straight back to a pair.
-    pub(super) fn follow_majority(&mut self, now: Instant, membership: &Membership) -> bool {
+    /// Follows the node list. Voters are left behind if this node has just gone from a majority straight back to a pair.
+    pub(super) fn follow_majority(&mut self, now: Instant, membership: &Membership) -> LeftBehind {
         let voters: Vec<IpAddr> = membership.list().voter_addresses().collect();
         let former_voters = core::mem::take(&mut self.majority);
 
-        let mut has_demoted_voters = false;
+        let mut left_behind = LeftBehind::Nobody;
         if membership.is_pair() {
             for node in former_voters {
                 if !voters.contains(&node) {
                     self.add(now, node);
-                    has_demoted_voters = true;
+                    left_behind = LeftBehind::Somebody;
                 }
             }
         }
@@ -102,7 +109,7 @@ impl FormerPartners {
         if voters.len() > 2 && membership.list().is_committed() {
             self.majority = voters;
         }
-        has_demoted_voters
+        left_behind
     }
 
     /// Notes that a node may have missed a change of voters, unless that is known already.
@@ -110,8 +117,8 @@ impl FormerPartners {
         self.unaware.entry(node).or_insert(Unaware::since(now));
     }
 
-    /// A node's heartbeat has named this node's list. Returns whether that is news.
-    pub(super) fn caught_up(&mut self, node: IpAddr) -> bool {
+    /// Removes a node whose heartbeat has named this node's list. Returns whether it was a former partner.
+    pub(super) fn remove(&mut self, node: IpAddr) -> bool {
         self.unaware.remove(&node).is_some()
     }
 
@@ -120,14 +127,14 @@ impl FormerPartners {
     }
 
     /// Notes a beacon which shows that its sender is a quorum alone, under another list. Only the status depends on this.
-    pub(super) fn hear(&mut self, now: Instant, node: IpAddr) {
+    pub(super) fn record_old_list_beacon(&mut self, now: Instant, node: IpAddr) {
         if let Some(unaware) = self.unaware.get_mut(&node) {
             unaware.heard_at = now;
         }
     }
 
     /// The former partners that are known to run under their old list. The status warns of them.
-    pub(super) fn running(&self, now: Instant) -> impl Iterator<Item = IpAddr> {
+    pub(super) fn running_old_list(&self, now: Instant) -> impl Iterator<Item = IpAddr> {
         self.unaware.iter().filter(move |(_, unaware)| unaware.is_running(now)).map(|(node, _)| *node)
     }
 }

@@ -14,10 +14,10 @@
 //!
 //! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it.
 //!
-//! `mod.rs` builds the header and calls `pack`, `link.rs` calls `encode`, and `receiving.rs` calls `decode`. The lists of
-//! addresses are encoded as in heartbeats, by `standin_leases::lists`. A *grant* is the longest time for which a node may
-//! serve without renewing its lease. `Duration` and `Instant` count microseconds. A frame states its grant in those, but ages
-//! and clock readings in milliseconds.
+//! `mod.rs` builds the header, `marks.rs` calls `pack`, `link.rs` calls `encode`, and `receiving.rs` calls `decode`. The
+//! lists of addresses are encoded as in heartbeats, by `standin_leases::lists`. A *grant* is the longest time for which a
+//! node may serve without renewing its lease. `Duration` and `Instant` count microseconds. A frame states its grant in
+//! those, but ages and clock readings in milliseconds.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};
@@ -126,7 +126,7 @@ pub(super) enum Fitness {
 }
 
 impl Fitness {
-    pub(super) const fn of(rank: Rank, is_outweighed: bool) -> Self {
+    pub(super) const fn from_rank(rank: Rank, is_outweighed: bool) -> Self {
         match rank {
             Rank::None | Rank::Useless | Rank::CutOff => Self::Useless,
             Rank::Impaired => Self::Impaired,
@@ -162,6 +162,9 @@ impl<Time> Mark<Time> {
 }
 
 impl Mark<Instant> {
+    /// Blocks like any other held address, but is sent with an age of zero.
+    pub(super) const HELD_WITHOUT_AGE: Self = Self::Held(Instant::NEVER);
+
     /// Converts the mark for a frame that is sent `now`. Hosts share no clock, so a frame states ages.
     #[must_use]
     pub fn aged(self, now: Instant) -> Mark<Duration> {
@@ -240,13 +243,13 @@ impl Sender {
 pub(super) struct Stamp(u32);
 
 impl Stamp {
-    pub(super) const fn of(now: Instant) -> Self {
+    pub(super) const fn at(now: Instant) -> Self {
         Self((now.0 / 1_000) as u32)
     }
 
     /// How long ago this daemon's own clock had this reading.
     pub(super) fn age(self, now: Instant) -> Duration {
-        Duration::from_millis(Self::of(now).0.wrapping_sub(self.0).into())
+        Duration::from_millis(Self::at(now).0.wrapping_sub(self.0).into())
     }
 }
 

@@ -13,9 +13,9 @@
 //! this node. The *guard* is the process that outlives the daemon, and its *death notice* tells the peers that the daemon has
 //! died.
 //!
-//! `TrackRecord` (`track_record.rs`) owns this state. Its `restrict` calls `follow_partner`, `follow_group`, `may_take` and
-//! `store`, in that order. `Peer` is what the partner's heartbeats have shown: `up` while they arrive, and in `lists.holds`
-//! the addresses that are assigned to it.
+//! `TrackRecord` (`track_record.rs`) owns this state. Its `withhold_unprotected` calls `follow_partner`, `follow_group`,
+//! `may_take` and `store`, in that order. `Peer` is what the partner's heartbeats have shown: `up` while they arrive, and in
+//! `lists.holds` the addresses that are assigned to it.
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;

@@ -8,10 +8,10 @@
 //! beacons list (see [`pair_rule`](super::pair_rule)). This file's part in that is to send each
 //! [required](Occasion::is_required) round at once, whatever the limits on other rounds.
 //!
-//! `Beacons` (`mod.rs`) owns the links, gives them their frames, and polls them last with each input. `receiving.rs` calls
-//! `hear` and `hear_rival`, and sets `is_urgent` when a beacon needs an answer. Other files add methods to `Link`, and keep
-//! their state in it: `dead_ports.rs` the missed pings and its verdicts, `probing.rs` and `missed_peers.rs` the gateway's,
-//! and `probation.rs`.
+//! `Beacons` owns the links. `marks.rs` gives them their frames, and `sending.rs` polls them last with each input.
+//! `receiving.rs` calls `hear_member` and `record_rival_mac`, and sets `is_urgent` when a beacon needs an answer. Other
+//! files add methods to `Link`, and keep their state in it: `dead_ports.rs` the missed pings and its verdicts, `probing.rs`
+//! and `missed_peers.rs` the gateway's, and `probation.rs`.
 //!
 //! A *pair* is a cluster of two voters, each the other's *partner*. A *grant* is the longest time for which a node may serve
 //! without renewing its lease. A *rival* is a host that this node's leases do not bind. A `Plant` is a bug that a test
@@ -296,7 +296,7 @@ impl Link {
         mut occasion: Occasion<'_>,
     ) -> Instant {
         let now = cx.now;
-        occasion.every = occasion.every.or(self.conflicts.urgency(now));
+        occasion.every = occasion.every.or(self.conflicts.urgent_interval(now));
         let is_regular = self.is_regular_broadcast_due(now);
         let is_required = occasion.is_required && self.has_round_for_partner(occasion);
 
@@ -420,7 +420,7 @@ impl Link {
     }
 
     /// Notes that a node of another cluster, or a former partner, lists one of this node's addresses.
-    pub(super) fn hear_rival(&mut self, now: Instant, mac: [u8; 6]) {
+    pub(super) fn record_rival_mac(&mut self, now: Instant, mac: [u8; 6]) {
         self.rivals.retain(|rival| rival.mac != mac);
         if self.rivals.len() < RIVALS_MAX {
             self.rivals.push(HeardMac { mac, heard: now });
@@ -428,7 +428,7 @@ impl Link {
     }
 
     /// Takes in the header of a beacon from a node of this cluster. If that is a ping, replies with the header `own`.
-    pub(super) fn hear(
+    pub(super) fn hear_member(
         &mut self,
         cx: &mut Context<'_>,
         mac: Option<[u8; 6]>,

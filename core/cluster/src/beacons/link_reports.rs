@@ -71,7 +71,7 @@ impl Beacons {
             }
             // A known problem of the interface already explains why nobody replies.
             if interface.up && interface.problem.is_none() {
-                lost = link.lost().collect();
+                lost = link.lost_peers().collect();
             }
         }
 

@@ -27,25 +27,33 @@ pub(super) struct RepeatedEcho {
     stream_until: Instant,
 }
 
+/// Whether an echo has just shown that lease messages have to go by TCP too.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum StreamNeed {
+    New,
+    /// TCP is not needed, or is in use already.
+    NotNew,
+}
+
 impl RepeatedEcho {
-    /// Takes in the number that such a partner echoes. Returns whether TCP has just become necessary.
-    pub(super) fn hear(&mut self, now: Instant, number: u64, times: &Times) -> bool {
+    /// Takes in the number that such a partner echoes.
+    pub(super) fn record(&mut self, now: Instant, number: u64, times: &Times) -> StreamNeed {
         if number != self.number {
             self.number = number;
             self.since = None;
-            return false;
+            return StreamNeed::NotNew;
         }
 
         // Half the time of consent is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
         let since = *self.since.get_or_insert(now);
         if now.since(since) < Duration(times.consent.0 / 2) {
-            return false;
+            return StreamNeed::NotNew;
         }
 
         let is_new = !self.needs_stream(now);
         // Echoes do not show which way a heartbeat has come, so only trying without TCP shows a repair.
         self.stream_until = now + times.grant.times(2);
-        is_new
+        if is_new { StreamNeed::New } else { StreamNeed::NotNew }
     }
 
     pub(super) fn needs_stream(&self, now: Instant) -> bool {
@@ -63,12 +71,19 @@ pub(super) struct ShortMessages {
     last: Instant,
 }
 
+/// What to do with a message of the partner.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Handling {
+    Process,
+    Ignore,
+}
+
 impl ShortMessages {
-    /// Notes a message of the partner, whose heartbeats are at most `timeout` apart. Returns whether to ignore it.
-    pub(super) fn ignores(&mut self, now: Instant, message: &Message, timeout: Duration) -> bool {
+    /// Notes a message of the partner, whose heartbeats are at most `timeout` apart.
+    pub(super) fn record(&mut self, now: Instant, message: &Message, timeout: Duration) -> Handling {
         if matches!(message, Message::Heartbeat { .. }) {
             self.first = None;
-            return false;
+            return Handling::Process;
         }
 
         // After a silence, a grant may simply be the first message to arrive.
@@ -84,6 +99,6 @@ impl ShortMessages {
                 message,
                 Message::ServedElsewhere { .. } | Message::NodeList { .. } | Message::ListStored { .. }
             );
-        !always_counts && now.since(first) >= timeout
+        if !always_counts && now.since(first) >= timeout { Handling::Ignore } else { Handling::Process }
     }
 }

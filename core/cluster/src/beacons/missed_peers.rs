@@ -9,7 +9,7 @@
 //!
 //! - `Link::contacts` (`link.rs`): when each peer last replied. `dead_ports.rs` counts its `missed_pings`, calls it *lost*
 //!   after a whole burst of them, and sets `Link::is_suspect` if the losses point at this node's port.
-//! - `DeadPorts::expects`: the peer replies to pings, and should be on the link. `is_absent`: it need not be there.
+//! - `DeadPorts::expects_replies_from`: the peer replies to pings, and should be on the link. `may_be_absent`: it need not be.
 //! - `Link::heartbeat_path_works`: whether heartbeats pass on this link; `None` if they have no path here.
 //! - `Link::default_route`: whether the host may have lost a default route that it had, or has to check that.
 //! - `Link::probation`: the link has yet to show that it works.
@@ -138,7 +138,7 @@ impl<'a> Neighbours<'a> {
     }
 
     fn misses_running_peer(&self, link: &Link, node: IpAddr, peer: &Peer) -> bool {
-        if peer.state.witness || !self.ports.expects(node, &link.name) {
+        if peer.state.witness || !self.ports.expects_replies_from(node, &link.name) {
             return false;
         }
 
@@ -164,7 +164,7 @@ impl<'a> Neighbours<'a> {
         let is_witness = self.parts.settings.config.witnesses.contains(&node);
         let is_heard_by_others =
             self.parts.peers.iter().any(|(_, other)| other.up && other.still_hears(peer));
-        is_heard_by_others && !is_witness && !self.ports.is_absent(node, &link.name)
+        is_heard_by_others && !is_witness && !self.ports.may_be_absent(node, &link.name)
     }
 
     /// Whether a running peer has missed enough pings for probes to begin, but is not lost yet.
@@ -190,7 +190,7 @@ impl<'a> Neighbours<'a> {
             .any(|contact| contact.missed_pings == 0 && contact.has_replied_within(self.now, REPLY_EVERY));
         if has_replies {
             Company::Present
-        } else if link.lost().next().is_some() {
+        } else if link.lost_peers().next().is_some() {
             let unheard = peers.iter().filter(|(_, peer)| !peer.up).map(|(node, _)| node).collect();
             Company::Lost { unheard }
         } else {

@@ -13,7 +13,7 @@
 //! # Why only one node holds an address
 //!
 //! 1. Both nodes name an address before they take it, so the later one hears the earlier one during its notice. If both
-//!    want it at once, the higher node address gives way ([`PairRule::hear`]).
+//!    want it at once, the higher node address gives way (`PairRule::hear_wanted`).
 //! 2. A node extends its fence only after it has sent a beacon ([`PairRule::confirm`]). So each block outlasts the lease
 //!    of the holder that has caused it.
 //! 3. Consent expires at least one notice before the block that the echoed heartbeat has caused at the partner. So this
@@ -21,19 +21,22 @@
 //! 4. A node that may have missed beacons blocks the addresses for itself for one grant ([`PairRule::listen`]).
 //!
 //! If heartbeats and beacons are both lost, both nodes can hold an address. That is a *conflict*, and one of the nodes ends
-//! it as soon as beacons pass again.
+//! it as soon as beacons pass again (`pair_conflict.rs`).
 //!
-//! `docs/development/beacons.md` has the details. `tests/simulation/leases/pair_rule.rs` model-checks this file.
+//! `docs/development/beacons.md` has the details. `tests/simulation/leases/pair_rule.rs` model-checks the rule.
 //!
 //! # Where the rest is
 //!
 //! This file only decides. `partner.rs` feeds it with heartbeats, polls it, and has the leases acquire and release.
-//! `receiving.rs` passes the partner's beacons in, `mod.rs` passes this node's state in and sends the marks, and `probing.rs`
-//! and `track_record.rs` add their verdicts. Each `Slot` (`pair_slot.rs`) is the state of one address. A `Mark` (`frame.rs`)
-//! is what a beacon says of it, and a `Fitness` is how well a node could serve it.
+//! `receiving.rs` passes the partner's beacons in, and `sending.rs` sends the marks. The submodule `own_state` copies this
+//! node's state in, and `queries` only reads. Each `Slot` (`pair_slot.rs`) is the state of one address. A `Mark`
+//! (`frame.rs`) is what a beacon says of it, and a `Fitness` is how well a node could serve it.
 //!
 //! The *fence* silences this node's addresses when its lease ends. A *flush* has the host deliver the beacons that have
 //! already arrived. A `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
+
+mod own_state;
+mod queries;
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -42,49 +45,12 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, Lists};
 use standin_leases::ranks::Rank;
-use standin_leases::timing::Timing;
 use standin_leases::{Plant, Plants};
 
 use super::frame::{Fitness, Mark};
-use super::pair_slot::{Conflict, LinkState, Slot};
-
-/// The notice at `timing = "normal"` and slower timings. Faster timings shorten it in proportion to their lease.
-pub(super) const NOTICE: Duration = Duration::from_millis(100);
-
-/// The intervals of the rule.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Times {
-    /// This node's grant.
-    pub grant: Duration,
-    /// How long beacons must want an address before it is acquired; zero without beacons.
-    pub notice: Duration,
-    /// The interval between beacons during a notice.
-    pub repeat: Duration,
-    /// For how long after a heartbeat was sent its echo counts. This and the notice add up to less than the grant.
-    pub consent: Duration,
-}
-
-impl Times {
-    pub(super) fn of(timing: &Timing, has_beacons: bool) -> Self {
-        let scaled_notice = Duration(NOTICE.0 * timing.lease.0 / Timing::NORMAL.lease.0);
-        Self {
-            grant: timing.grant(),
-            notice: if has_beacons { NOTICE.min(scaled_notice) } else { Duration::ZERO },
-            repeat: timing.retry.min(Timing::NORMAL.retry),
-            // The notice has to fit into the rest of the grant: see point 3 in the header.
-            consent: Duration(timing.lease.0 * 4 / 5),
-        }
-    }
-
-    fn has_beacons(&self) -> bool {
-        self.notice > Duration::ZERO
-    }
-
-    /// When a notice has to begin in order to be over by `end`, with one interval between beacons to spare.
-    const fn notice_start(&self, end: Instant) -> Instant {
-        Instant(end.0.saturating_sub(self.notice.0 + self.repeat.0))
-    }
-}
+use super::pair_conflict::{Conflict, Contest};
+use super::pair_slot::Slot;
+pub use super::pair_times::Times;
 
 /// What the rule needs to know of the leases.
 #[derive(Clone, Copy, Debug)]
@@ -123,6 +89,14 @@ pub struct Heard {
     pub grant: Duration,
     /// The partner receives this node's beacons.
     pub is_mutual: bool,
+}
+
+/// Whether a mark of the partner calls for a beacon of this node ahead of its schedule.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reply {
+    /// The partner has to learn that this node holds the address.
+    AtOnce,
+    NotNeeded,
 }
 
 /// Addresses that move together, each with its state.
@@ -218,7 +192,7 @@ pub struct PairRule {
     due: Instant,
 }
 
-// Inputs from this node's own configuration and state.
+// The addresses, and listening for them.
 impl PairRule {
     /// A node without addresses. `is_lower`: its node address is lower than its partner's.
     #[must_use]
@@ -251,7 +225,8 @@ impl PairRule {
 
         for (address, slot) in self.groups.iter_mut().flatten() {
             if is_affected(*address) {
-                slot.block(until, until);
+                slot.block(until);
+                slot.defer_notice(until);
             }
         }
         self.due = Instant::START;
@@ -267,98 +242,9 @@ impl PairRule {
 
         self.has_listened = true;
         for (_, slot) in self.groups.iter_mut().flatten() {
-            slot.block(until, until);
+            slot.block(until);
+            slot.defer_notice(until);
         }
-        self.due = Instant::START;
-    }
-
-    /// Follows for which addresses no interface has a carrier.
-    pub(super) fn follow_carriers(&mut self, lacks_carrier: impl Fn(IpAddr) -> bool) {
-        self.update_flags(|slot| &mut slot.lacks_carrier, lacks_carrier);
-    }
-
-    /// Follows which addresses this node has to leave to hosts other than its partner, even with the partner's consent.
-    pub(super) fn follow_rivals(&mut self, barred: &Addresses) {
-        self.update_flags(|slot| &mut slot.is_barred, |address| barred.contains(&address));
-    }
-
-    /// Follows which addresses need consent, because no notice frees them. These come from the track record, and are not the
-    /// addresses that `Rivals::withheld` keeps out of the offers.
-    pub(super) fn follow_withheld(&mut self, withheld: &Addresses) {
-        self.update_flags(|slot| &mut slot.is_withheld, |address| withheld.contains(&address));
-    }
-
-    /// Sets one flag in every slot. If any has changed, the next poll decides again.
-    fn update_flags(&mut self, flag_of: impl Fn(&mut Slot) -> &mut bool, value_for: impl Fn(IpAddr) -> bool) {
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            let flag = flag_of(slot);
-            let value = value_for(*address);
-            if *flag != value {
-                *flag = value;
-                self.is_idle = false;
-                self.due = Instant::START;
-            }
-        }
-    }
-
-    /// Follows what the gateways of the addresses' links have decided.
-    pub(super) fn follow_links(&mut self, state_of: impl Fn(IpAddr) -> LinkState) {
-        for group in &mut self.groups {
-            for (address, slot) in group.iter_mut() {
-                slot.link = state_of(*address);
-            }
-
-            // A group moves as a whole, so no verdict counts if its gateways disagree about the keeper.
-            let mut verdicts = group.iter().filter_map(|(_, slot)| slot.link.partner_keeps);
-            let first = verdicts.next();
-            let agreed = if verdicts.all(|verdict| Some(verdict) == first) { first } else { None };
-            for (_, slot) in group {
-                slot.link.partner_keeps = agreed;
-            }
-        }
-        self.due = Instant::START;
-    }
-
-    pub(super) const fn follow_pause(&mut self, is_paused: bool) {
-        if self.is_paused != is_paused {
-            self.is_paused = is_paused;
-            self.due = Instant::START;
-        }
-    }
-
-    /// Follows which addresses failed weighted checks would cost this node. To be called before [`follow`](Self::follow).
-    pub fn follow_weights(&mut self, outweighed: &Addresses) {
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            slot.is_outweighed = outweighed.contains(address);
-        }
-    }
-
-    /// Follows the lists that this node's heartbeats report. [`marks`](Self::marks) may change.
-    ///
-    /// `serves` tests whether the leases have admitted an address, and `still_answers` whether the host answers for an
-    /// address that it is releasing.
-    pub fn follow(
-        &mut self,
-        now: Instant,
-        lists: &Lists,
-        serves: impl Fn(IpAddr) -> bool,
-        still_answers: impl Fn(IpAddr) -> bool,
-    ) {
-        for (address, slot) in self.groups.iter_mut().flatten() {
-            slot.is_assigned = lists.holds.contains(address);
-            slot.is_leaving = lists.leaving.contains(address);
-            slot.still_answers = (slot.is_assigned || slot.is_leaving) && still_answers(*address);
-            slot.offer = lists.rank(*address);
-            slot.is_retried = slot.offer.is_impaired() && lists.coming.contains(address);
-
-            // The leases can change what this node holds without the rule, for example when the lease ends.
-            let is_served = serves(*address);
-            if is_served != slot.is_held() {
-                slot.mark = is_served.then_some(Mark::Held(now));
-                slot.wanted_since = None;
-            }
-        }
-        self.is_idle = false;
         self.due = Instant::START;
     }
 }
@@ -406,7 +292,7 @@ impl PairRule {
         self.has_listened = false;
     }
 
-    /// Takes in one address of the partner's beacon. Returns whether to reply at once.
+    /// `hear_mark` for the model checker. Returns whether to reply at once.
     pub fn hear(
         &mut self,
         now: Instant,
@@ -414,7 +300,19 @@ impl PairRule {
         heard: Heard,
         situation: &Situation,
     ) -> bool {
-        let Some(&position) = self.index.get(&address) else { return false };
+        self.hear_mark(now, address, mark, heard, situation) == Reply::AtOnce
+    }
+
+    /// Takes in one address of the partner's beacon.
+    pub(super) fn hear_mark(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        mark: Mark<Duration>,
+        heard: Heard,
+        situation: &Situation,
+    ) -> Reply {
+        let Some(&position) = self.index.get(&address) else { return Reply::NotNeeded };
 
         // A poll visits every address, so a mark that only extends a time waits for the timer.
         if !self.is_routine(now, position, mark, heard) {
@@ -425,11 +323,15 @@ impl PairRule {
         match mark {
             Mark::Held(age) => {
                 let slot = self.slot_mut(position);
-                slot.block(now + heard.grant, now + longer_grant);
+                slot.block(now + heard.grant);
+                slot.defer_notice(now + longer_grant);
                 slot.record_partner_hold(now, age, heard.grant);
 
-                self.believes_conflict(address, now >= situation.apart_at)
-                    && self.hear_conflict(now, position, age, heard, situation)
+                if self.believes_conflict(address, now >= situation.apart_at) {
+                    self.hear_conflict(now, position, age, heard, situation)
+                } else {
+                    Reply::NotNeeded
+                }
             }
             Mark::Wanted => self.hear_wanted(position, now + heard.grant, now + longer_grant),
             Mark::Standby | Mark::Ready | Mark::Outweighed | Mark::Impaired => {
@@ -441,9 +343,9 @@ impl PairRule {
                     slot.partner_stands_by_until = now + longer_grant;
                     slot.partner_fitness = fitness;
                 }
-                false
+                Reply::NotNeeded
             }
-            Mark::Asked => false,
+            Mark::Asked => Reply::NotNeeded,
         }
     }
 
@@ -469,24 +371,25 @@ impl PairRule {
         }
     }
 
-    /// The partner wants an address. Returns whether this node holds it, and so has to object.
-    fn hear_wanted(&mut self, position: Position, blocked_until: Instant, defers_until: Instant) -> bool {
+    /// The partner wants an address. If this node holds it, it has to object.
+    fn hear_wanted(&mut self, position: Position, blocked_until: Instant, defers_until: Instant) -> Reply {
         if self.plants.has(Plant::WantsBlockNothing) {
-            return false;
+            return Reply::NotNeeded;
         }
 
         // If both nodes want the address, both are blocked. Only the higher one stops wanting it, so that the block at the
         // lower one runs out.
-        let defers_until = if self.is_lower { Instant::START } else { defers_until };
+        let is_lower = self.is_lower;
         let slot = self.slot_mut(position);
-        slot.block(blocked_until, defers_until);
+        slot.block(blocked_until);
+        if !is_lower {
+            slot.defer_notice(defers_until);
+        }
         slot.partner_held.until = Instant::START;
-        slot.is_held()
+        if slot.is_held() { Reply::AtOnce } else { Reply::NotNeeded }
     }
 
     /// The partner holds an address. If this node does too, decides whether this node has lost the conflict.
-    ///
-    /// Returns whether to reply at once, so that the partner learns of the conflict.
     fn hear_conflict(
         &mut self,
         now: Instant,
@@ -494,43 +397,26 @@ impl PairRule {
         partner_age: Duration,
         heard: Heard,
         situation: &Situation,
-    ) -> bool {
+    ) -> Reply {
         let (_, slot) = &mut self.groups[position.group][position.place];
-        let Some(held_since) = slot.held_since() else { return false };
-        let times = &situation.times;
-        let longer_grant = heard.grant.max(times.grant);
-
-        // The gateway decides who yields. Failing that, the younger holder does, or the higher node if the ages are close.
-        let own_age = now.since(held_since);
-        let is_junior = match slot.link.partner_keeps {
-            Some(partner_keeps) => partner_keeps,
-            None if partner_age.0.abs_diff(own_age.0) > longer_grant.0 => own_age < partner_age,
-            None => !self.is_lower,
+        let Some(held_since) = slot.held_since() else { return Reply::NotNeeded };
+        let contest = Contest {
+            own_age: now.since(held_since),
+            partner_age,
+            partner_keeps: slot.link.partner_keeps,
+            is_lower: self.is_lower,
+            is_apart: now >= situation.apart_at,
+            is_mutual: heard.is_mutual,
+            longer_grant: heard.grant.max(situation.times.grant),
+            times: situation.times,
         };
 
         let is_new = slot.conflict.is_none();
-        let announce_at = if is_junior { Instant::NEVER } else { now + times.repeat };
-        let conflict =
-            slot.conflict.get_or_insert(Conflict { announce_at, mutual_since: None, is_lost: false });
-
-        // A node yields only while beacons pass in both directions. Otherwise it may be the only one that clients reach.
-        if heard.is_mutual {
-            let lasted = now.since(*conflict.mutual_since.get_or_insert(now));
-            // A single beacon may be a late one. While heartbeats seem to pass, the leader gets time for two of them,
-            // because it may choose the other holder.
-            let delay = if now >= situation.apart_at { times.repeat } else { times.notice.times(2) };
-            let loses_as_junior = is_junior && lasted >= delay;
-            // If both count themselves as senior, the higher node gives up.
-            let loses_stalemate = !self.is_lower && lasted >= longer_grant.times(2);
-            conflict.is_lost =
-                (loses_as_junior || loses_stalemate) && !self.plants.has(Plant::BothHoldersStay);
-        } else {
-            conflict.mutual_since = None;
-            conflict.is_lost = false;
-        }
-
+        slot.conflict.get_or_insert(Conflict::begin(now, &contest)).judge(now, &contest, self.plants);
         self.is_idle = false;
-        is_new || heard.is_mutual
+
+        // The reply lets the partner learn of the conflict.
+        if is_new || heard.is_mutual { Reply::AtOnce } else { Reply::NotNeeded }
     }
 
     /// Whether beacons can show that both nodes hold an address. While heartbeats pass, the last one has to name it too, so
@@ -654,10 +540,12 @@ impl PairRule {
             slot.follow_defence(now, is_believed);
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
 
-            let partner_due = slot.follow_partner(now, *address, verdict.is_apart, steps);
-            self.wake_at(now, partner_due);
-            let conflict_due = slot.follow_conflict(now, *address, is_believed, steps);
-            self.wake_at(now, conflict_due);
+            if let Some(due) = slot.follow_partner(now, *address, verdict.is_apart, steps) {
+                self.wake_at(now, due);
+            }
+            if let Some(due) = slot.follow_conflict(now, *address, is_believed, steps) {
+                self.wake_at(now, due);
+            }
         }
     }
 
@@ -676,8 +564,11 @@ impl PairRule {
         // While the cluster is paused, a holder that can serve the group keeps it from a better standby.
         let fitness = slots(group).map(Slot::fitness).min().unwrap_or_default();
         let is_kept = self.is_paused && fitness >= Fitness::LastResort;
-        let outranked_until = if is_kept { Instant::START } else { partner_is_better_until(group, fitness) };
-        self.wake_at(now, outranked_until);
+        let outranked_until = if is_kept { None } else { partner_is_better_until(group, fitness) };
+        if let Some(until) = outranked_until {
+            self.wake_at(now, until);
+        }
+        let is_outranked = outranked_until.is_some_and(|until| now < until);
 
         // A lost conflict always counts. The other reasons to give way are left to the leader while heartbeats pass.
         let has_lost_conflict = group
@@ -685,7 +576,7 @@ impl PairRule {
             .any(|(address, slot)| slot.has_lost_conflict() && self.believes_conflict(*address, is_apart));
         // This node cannot make the group work, and the partner's heartbeat names it.
         let is_overtaken = now < claimed_until && slots(group).any(|slot| slot.is_retried && slot.is_held());
-        let gives_way = has_lost_conflict || (is_apart && (is_overtaken || now < outranked_until));
+        let gives_way = has_lost_conflict || (is_apart && (is_overtaken || is_outranked));
 
         // Without a carrier no beacon leaves, so only echoed heartbeats block the partner. The group has to go with the
         // last echo, because the kernel would answer as soon as the carrier returns.
@@ -740,8 +631,8 @@ impl PairRule {
         let wants = slot.is_assigned || prepares_takeover;
 
         // The way after notice. The time of the last flush counts, not `now`, because an objection may be waiting unread.
-        let free_at = slot.notice_end(now, times).max(group.blocked_until);
-        let has_given_notice = wants && self.flushed_at >= free_at;
+        let free_at = slot.notice_end(now, times).map(|end| end.max(group.blocked_until));
+        let has_given_notice = wants && free_at.is_some_and(|free_at| self.flushed_at >= free_at);
         slot.is_free = may_hold && !was_held && (has_given_notice || group.is_vacated);
 
         // The way with consent.
@@ -774,8 +665,10 @@ impl PairRule {
         self.is_waiting |= slot.is_assigned && !holds;
         if wants && may_hold && !holds && !slot.is_free {
             self.gives_notice = true;
-            steps.flush |= now >= free_at;
-            self.wake_at(now, free_at);
+            if let Some(free_at) = free_at {
+                steps.flush |= now >= free_at;
+                self.wake_at(now, free_at);
+            }
         }
     }
 
@@ -787,7 +680,7 @@ impl PairRule {
     }
 }
 
-// Queries.
+// The results of the decision, and lookups.
 impl PairRule {
     /// What this node's beacons have to say. An address that is leaving is held without an age.
     pub fn marks(&self) -> impl Iterator<Item = (Mark<Instant>, IpAddr)> {
@@ -800,81 +693,15 @@ impl PairRule {
         self.slot(address).is_some_and(|slot| slot.is_free || slot.is_held())
     }
 
-    /// Whether this node's beacons block an address for the partner, and the partner does not hold it already.
-    #[must_use]
-    pub fn defends(&self, now: Instant, address: IpAddr) -> bool {
-        self.slot(address).is_some_and(|slot| {
-            (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.until
-        })
-    }
-
-    /// Whether the partner's last heartbeat is recent enough to show what it holds.
-    pub(super) fn has_claims(&self, now: Instant) -> bool {
-        now < self.claimed_until
-    }
-
-    /// The addresses that the partner may hold by its beacons, and until when.
-    pub(super) fn blocks(&self, now: Instant) -> impl Iterator<Item = (IpAddr, Instant)> {
-        self.groups
-            .iter()
-            .flatten()
-            .filter(move |(_, slot)| now < slot.blocked_until && !slot.is_held())
-            .map(|(address, slot)| (*address, slot.blocked_until))
-    }
-
     /// When the fence has to close at the latest.
     #[must_use]
     pub const fn fence_end(&self) -> Option<Instant> {
         self.fence_end
     }
 
-    pub(super) fn is_due(&self, now: Instant) -> bool {
-        now >= self.due
-    }
-
-    /// When the rule needs its next input. Unconfirmed beacons need one at once.
-    pub(super) fn next_deadline(&self) -> Instant {
-        self.unconfirmed.map_or(self.due, |beacons| beacons.handed_over_at)
-    }
-
-    /// Whether heartbeats have just passed in both directions.
-    pub(super) fn is_echoed(&self, now: Instant, times: &Times) -> bool {
-        self.recent_echo(now, times).is_some()
-    }
-
     fn recent_echo(&self, now: Instant, times: &Times) -> Option<Echo> {
         self.echo
             .filter(|echo| now < echo.sent_at + times.consent || self.plants.has(Plant::ConsentNeverExpires))
-    }
-
-    /// The addresses that both nodes hold.
-    pub(super) fn conflicts(&self) -> impl Iterator<Item = IpAddr> {
-        self.groups.iter().flatten().filter(|(_, slot)| slot.conflict.is_some()).map(|(address, _)| *address)
-    }
-
-    pub(super) fn has_conflict(&self, address: IpAddr) -> bool {
-        self.slot(address).is_some_and(|slot| slot.conflict.is_some())
-    }
-
-    /// Whether the partner keeps an address if both hold it; `None` if the gateways have not decided.
-    pub(super) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
-        self.slot(address)?.link.partner_keeps
-    }
-
-    /// Whether some address is assigned but not acquired, as of the last poll.
-    pub(super) const fn is_waiting(&self) -> bool {
-        self.is_waiting
-    }
-
-    /// Whether the notice for some address is running, as of the last poll.
-    pub(super) const fn gives_notice(&self) -> bool {
-        self.gives_notice
-    }
-
-    /// When the partner's beacons last showed that it serves an address, and until when that counts.
-    pub(super) fn partner_held(&self, address: IpAddr) -> Option<(Instant, Instant)> {
-        let hold = self.slot(address)?.partner_held;
-        hold.has_served().then_some((hold.served_at, hold.until))
     }
 
     fn slot(&self, address: IpAddr) -> Option<&Slot> {
@@ -894,12 +721,12 @@ fn slots(group: &Group) -> impl Iterator<Item = &Slot> {
 }
 
 /// Until when the partner counts as a better holder of a group than this node, which has `own_fitness`.
-fn partner_is_better_until(group: &Group, own_fitness: Fitness) -> Instant {
+fn partner_is_better_until(group: &Group, own_fitness: Fitness) -> Option<Instant> {
     // The partner must be heard on each link on which this node is not cut off. If there is none, any link will do.
     let on_working_links = slots(group).filter(|slot| !slot.link.is_demoted);
     on_working_links
         .map(|slot| slot.partner_is_better_until(own_fitness))
         .min()
         .or_else(|| slots(group).map(|slot| slot.partner_is_better_until(own_fitness)).max())
-        .unwrap_or(Instant::START)
+        .flatten()
 }

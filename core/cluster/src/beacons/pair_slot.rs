@@ -12,7 +12,7 @@
 //!
 //! - Its `follow` methods copy this node's state into `link` and the fields from `offer` to `is_retried`, except
 //!   `is_defended`.
-//! - Its `hear` records the partner's beacons: the blocks, `partner_held`, the standby's fields, and a new `conflict`.
+//! - Its `hear_mark` records the partner's beacons: the blocks, `partner_held`, the standby's fields, and a new `conflict`.
 //! - Its `poll` sets `mark` and `is_free`, and then calls the three `follow_` methods here. They add to its `Steps`, the
 //!   actions that the caller has to carry out.
 //!
@@ -25,7 +25,9 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::ranks::Rank;
 
 use super::frame::{Fitness, Mark};
-use super::pair_rule::{Steps, Times};
+use super::pair_conflict::Conflict;
+use super::pair_rule::Steps;
+use super::pair_times::Times;
 
 /// What the [gateway](crate::reachability) of an address's link has decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -35,19 +37,6 @@ pub(super) struct LinkState {
     pub(super) is_demoted: bool,
     /// Whether the partner keeps an address that both hold; `None` without a verdict.
     pub(super) partner_keeps: Option<bool>,
-}
-
-/// Both nodes hold an address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Conflict {
-    /// When this node announces the address: just after the partner, which may have acquired it only now. `Instant::NEVER` if
-    /// it has done so, or expects to yield.
-    pub(super) announce_at: Instant,
-    /// Since when both know of the conflict.
-    pub(super) mutual_since: Option<Instant>,
-    /// This node has to release the address.
-    pub(super) is_lost: bool,
 }
 
 /// The last beacon in which the partner held an address.
@@ -130,7 +119,7 @@ impl Slot {
     }
 
     pub(super) const fn fitness(&self) -> Fitness {
-        Fitness::of(self.offer, self.is_outweighed)
+        Fitness::from_rank(self.offer, self.is_outweighed)
     }
 
     pub(super) fn has_lost_conflict(&self) -> bool {
@@ -142,9 +131,9 @@ impl Slot {
         self.conflict.is_some() || (self.lacks_carrier && self.is_held())
     }
 
-    /// The mark that goes into this node's beacons. `Held(Instant::NEVER)` blocks the partner, but states no age.
+    /// The mark that goes into this node's beacons.
     pub(super) const fn beacon_mark(&self) -> Option<Mark<Instant>> {
-        if self.is_defended { Some(Mark::Held(Instant::NEVER)) } else { self.mark }
+        if self.is_defended { Some(Mark::HELD_WITHOUT_AGE) } else { self.mark }
     }
 
     /// Sets the mark. A notice must be continuous, so any mark other than *wanted* cancels it.
@@ -155,28 +144,32 @@ impl Slot {
         }
     }
 
-    /// When the notice is over; never if it has not begun, or if no notice frees the address.
-    pub(super) fn notice_end(&self, now: Instant, times: &Times) -> Instant {
+    /// When the notice is over; `None` if it has not begun, or if no notice frees the address.
+    pub(super) fn notice_end(&self, now: Instant, times: &Times) -> Option<Instant> {
         if self.is_withheld {
-            return Instant::NEVER;
+            return None;
         }
         match self.wanted_since {
-            Some(since) => since + times.notice,
+            Some(since) => Some(since + times.notice),
             // Without beacons there is no notice to wait for.
-            None if times.notice == Duration::ZERO => now,
-            None => Instant::NEVER,
+            None if times.notice == Duration::ZERO => Some(now),
+            None => None,
         }
     }
 
-    /// Until when the partner stands by with a better fitness than `own_fitness`.
-    pub(super) fn partner_is_better_until(&self, own_fitness: Fitness) -> Instant {
-        if self.partner_fitness > own_fitness { self.partner_stands_by_until } else { Instant::START }
+    /// Until when the partner stands by, if it does so with a better fitness than `own_fitness`.
+    pub(super) fn partner_is_better_until(&self, own_fitness: Fitness) -> Option<Instant> {
+        (self.partner_fitness > own_fitness).then_some(self.partner_stands_by_until)
     }
 
-    /// Extends [`blocked_until`](Self::blocked_until) and [`defers_until`](Self::defers_until).
-    pub(super) fn block(&mut self, until: Instant, defers_until: Instant) {
+    /// Lets no notice free the address before `until`.
+    pub(super) fn block(&mut self, until: Instant) {
         self.blocked_until = self.blocked_until.max(until);
-        self.defers_until = self.defers_until.max(defers_until);
+    }
+
+    /// Puts off the notice of a takeover, so that it ends only at about `until`.
+    pub(super) fn defer_notice(&mut self, until: Instant) {
+        self.defers_until = self.defers_until.max(until);
     }
 
     /// Notes a beacon in which the partner holds the address with this `age`, and states this `grant`.
@@ -206,7 +199,7 @@ impl Slot {
         address: IpAddr,
         is_apart: bool,
         steps: &mut Steps,
-    ) -> Instant {
+    ) -> Option<Instant> {
         let partner_holds = is_apart && now < self.partner_held.until;
         let partner_serves = partner_holds && self.partner_held.has_served();
         if self.partner_serves != partner_serves {
@@ -214,7 +207,7 @@ impl Slot {
             steps.partner_changed.push(address);
         }
 
-        if partner_holds { self.partner_held.until } else { Instant::NEVER }
+        partner_holds.then_some(self.partner_held.until)
     }
 
     /// Ends a conflict that is over or no longer believed, and announces the address when that is due. Returns when to do
@@ -225,10 +218,10 @@ impl Slot {
         address: IpAddr,
         is_believed: bool,
         steps: &mut Steps,
-    ) -> Instant {
+    ) -> Option<Instant> {
         let is_held = self.is_held();
         let partner_holds = is_believed && now < self.partner_held.until;
-        let Some(conflict) = &mut self.conflict else { return Instant::NEVER };
+        let conflict = self.conflict.as_mut()?;
 
         if !is_held || !partner_holds {
             self.conflict = None;
@@ -236,13 +229,13 @@ impl Slot {
             if is_held {
                 steps.announce.push(address);
             }
-            return Instant::NEVER;
+            return None;
         }
 
         if now >= conflict.announce_at {
             conflict.announce_at = Instant::NEVER;
             steps.announce.push(address);
         }
-        self.partner_held.until.min(conflict.announce_at)
+        Some(self.partner_held.until.min(conflict.announce_at))
     }
 }

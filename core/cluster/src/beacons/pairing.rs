@@ -17,6 +17,7 @@ use standin_base::time::Instant;
 use standin_leases::message::Message;
 use standin_leases::{Leases, Plant};
 
+use super::lost_heartbeats::Handling;
 use super::pair_rule::Steps;
 use super::{Beacons, Parts};
 use crate::changes::Changed;
@@ -27,7 +28,7 @@ impl Beacons {
     /// The leases have accepted the death notice of a voter.
     pub(crate) fn peer_died(&mut self, incarnation: u64) {
         if let Some(partner) = &mut self.partner {
-            partner.died(incarnation);
+            partner.record_death(incarnation);
         }
     }
 
@@ -45,8 +46,8 @@ impl Beacons {
             return false;
         };
 
-        let should_ignore = partner.short_messages.ignores(now, message, leases.peer_timeout());
-        should_ignore && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
+        let handling = partner.short_messages.record(now, message, leases.peer_timeout());
+        handling == Handling::Ignore && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
     }
 
     /// Whether lease messages must go to a peer by TCP too, because it is a partner that misses this node's heartbeats.
@@ -75,7 +76,7 @@ impl Beacons {
         let partner = self.partner.as_mut()?;
         // Both are inputs of the rule, so they come before its poll.
         partner.rule.follow_pause(parts.is_paused);
-        self.track_record.restrict(cx, &mut partner.rule, &times, parts, quorum.leases());
+        self.track_record.withhold_unprotected(cx, &mut partner.rule, &times, parts, quorum.leases());
 
         let steps = partner.poll(cx, times, quorum);
         self.frames_outdated |= steps.changed;

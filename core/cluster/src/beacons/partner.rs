@@ -10,8 +10,8 @@
 //! - A **clone** is a copy of the partner's machine. While one daemon holds addresses and another sends the heartbeats, no
 //!   echo counts.
 //!
-//! `mod.rs` creates the `Partner` and passes it heartbeats, `receiving.rs` passes it beacons, and `pairing.rs` polls it. It
-//! uses:
+//! `following.rs` creates the `Partner`, `mod.rs` passes it heartbeats, `receiving.rs` passes it beacons, and `pairing.rs`
+//! polls it. It uses:
 //!
 //! - `Times`: the `grant` (how long a node may serve without renewing its lease), the `notice` (how long beacons must want an
 //!   address that has no consent), and `repeat`, the interval between retries.
@@ -35,7 +35,7 @@ use standin_leases::{Leases, Plant, Plants};
 use super::Parts;
 use super::demotions::Demotions;
 use super::frame::{Header, Sender};
-use super::lost_heartbeats::{RepeatedEcho, ShortMessages};
+use super::lost_heartbeats::{RepeatedEcho, ShortMessages, StreamNeed};
 use super::pair_rule::{PairRule, Situation, Steps, Times};
 use super::rivals::Rivals;
 use crate::api::config::Fence;
@@ -247,15 +247,15 @@ impl Partner {
     }
 
     /// Notes that a host with the partner's node address lists one of this node's virtual IPs, so that it may be a twin.
-    pub(super) const fn shares_addresses_with(&mut self, sender: &Sender) {
+    pub(super) const fn record_possible_twin(&mut self, sender: &Sender) {
         self.identity.twin = sender.founded;
     }
 
-    /// Takes in the header of the partner's beacon, and whether that beacon `holds` any address.
-    pub(super) fn hear_beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>, holds: bool) {
+    /// Takes in the header of the partner's beacon.
+    pub(super) fn hear_beacon(&mut self, now: Instant, own: &Sender, from: &Header<'_>) {
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
-        self.demotions.hear(now, from);
+        self.demotions.record_partner_flag(now, from);
 
         let both_know_cluster = from.sender.knows_cluster() && own.knows_cluster();
         let is_same_cluster = from.sender.founded == own.founded;
@@ -263,22 +263,23 @@ impl Partner {
         if both_know_cluster && is_same_cluster {
             self.identity.present_until = now + PRESENT_FOR;
         }
+    }
 
-        if holds {
-            self.identity.record_holder(now, from.sender.daemon, from.grant);
-        }
+    /// Notes which daemon has sent a beacon of the partner that holds an address, so that a clone is noticed.
+    pub(super) fn record_holder(&mut self, now: Instant, from: &Header<'_>) {
+        self.identity.record_holder(now, from.sender.daemon, from.grant);
     }
 
     /// The pair has ended. What only the partner's beacons have blocked stays blocked, because the partner may have stalled,
     /// and then cannot answer a request.
-    pub(super) fn leave_blocks_to(&self, now: Instant, rivals: &mut Rivals) {
+    pub(super) fn pass_blocks_on_to(&self, now: Instant, rivals: &mut Rivals) {
         // A recent heartbeat shows what the partner holds, so nothing rests on its beacons alone.
-        if self.rule.has_claims(now) {
+        if self.rule.has_recent_heartbeat(now) {
             return;
         }
         let Some(holder) = self.sender else { return };
-        for (address, until) in self.rule.blocks(now) {
-            rivals.wait_for(now, address, holder, until);
+        for block in self.rule.blocks(now) {
+            rivals.inherit_block(now, block.address, holder, block.until);
         }
     }
 
@@ -303,7 +304,7 @@ impl Partner {
 
     /// This node has had no input for `gap`. Its own heartbeats wake it, so a longer gap than theirs is a stall. A paused
     /// machine loses the frames of that time.
-    pub(super) fn record_gap(&mut self, now: Instant, gap: Duration, parts: &Parts<'_>) {
+    pub(super) fn listen_if_stalled(&mut self, now: Instant, gap: Duration, parts: &Parts<'_>) {
         if gap > parts.pace.timing().heartbeat + TIMER_SLACK {
             self.rule.listen_after_stall(now + self.listening_time(parts));
         }
@@ -314,7 +315,7 @@ impl Partner {
         let echo = EchoField {
             incarnation: self.newest.incarnation,
             number: self.newest.number,
-            awaits_consent: self.rule.is_waiting(),
+            awaits_consent: self.rule.has_unacquired_assignment(),
         };
         datagram::put_field(fields, ECHO_TAG, &echo.encode());
         datagram::put_field(fields, DAEMON_TAG, &daemon.to_le_bytes());
@@ -379,8 +380,8 @@ impl Partner {
             return;
         }
 
-        let now_needs_stream = self.repeated_echo.hear(now, number, times);
-        if now_needs_stream {
+        let need = self.repeated_echo.record(now, number, times);
+        if need == StreamNeed::New {
             leases.hasten_heartbeat(now);
         }
     }
@@ -397,7 +398,7 @@ impl Partner {
     }
 
     /// Takes in a death notice. It counts only for the incarnation that has sent the newest heartbeat.
-    pub(super) fn died(&mut self, incarnation: u64) {
+    pub(super) fn record_death(&mut self, incarnation: u64) {
         if incarnation == self.newest.incarnation {
             self.rule.partner_died();
             self.identity.forget_holder();
@@ -411,7 +412,7 @@ impl Partner {
         self.follow_doubt(now, &times, quorum.leases());
 
         // The poll overwrites this.
-        let was_waiting = self.rule.is_waiting();
+        let was_waiting = self.rule.has_unacquired_assignment();
         let steps = self.rule.poll(now, &situation);
         if steps.flush {
             cx.start(Purpose::FlushBeacons, Job::FlushBeacons);
@@ -430,7 +431,7 @@ impl Partner {
     /// choice. It is limited to three grants, so that a partner that never echoes does not stop moves for good.
     fn follow_doubt(&mut self, now: Instant, times: &Times, leases: &Leases) {
         let is_live = leases.partner().is_some_and(|partner| leases.is_live(now, partner));
-        if !is_live || self.rule.is_echoed(now, times) {
+        if !is_live || self.rule.has_recent_echo(now, times) {
             self.doubted_until = None;
         } else if self.doubted_until.is_none() {
             let longer_grant = self.grant_or(times.grant).max(times.grant);
@@ -446,7 +447,7 @@ impl Partner {
         situation: &Situation,
         quorum: &mut Quorum,
     ) {
-        if !self.rule.is_waiting() || now >= situation.apart_at {
+        if !self.rule.has_unacquired_assignment() || now >= situation.apart_at {
             self.asked_at = Instant::NEVER;
         } else if !was_waiting || self.asked_at == Instant::NEVER {
             self.asked_at = now;
@@ -475,8 +476,8 @@ impl Partner {
 
         // The last beacon of a host that has died may outlast its last heartbeat, so a beacon must count for a while yet.
         let soon = now + situation.times.notice.times(2);
-        let mut holds = changed.iter().filter_map(|address| self.rule.partner_held(*address));
-        if holds.any(|(_, until)| soon < until) {
+        let mut services = changed.iter().filter_map(|address| self.rule.partner_service(*address));
+        if services.any(|service| soon < service.valid_until) {
             self.is_logged = true;
             cx.notice(Notice::PartnerServes { at: self.address });
         }

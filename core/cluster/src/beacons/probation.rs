@@ -15,7 +15,7 @@
 //! - `default_route`: `may_be_lost` means that the host has had a default route here, and no probe has found it since a
 //!   change.
 //!
-//! `DeadPorts::expects` says whether a peer should reply to pings on a link.
+//! `DeadPorts::expects_replies_from` says whether a peer should reply to pings on a link.
 
 use core::net::IpAddr;
 
@@ -92,9 +92,9 @@ impl Link {
 
     /// Whether a running peer that should be on this link holds any address.
     fn has_holding_peer(&self, ports: &DeadPorts, peers: &Peers) -> bool {
-        peers
-            .iter()
-            .any(|(node, peer)| peer.up && !peer.lists.holds.is_empty() && ports.expects(node, &self.name))
+        peers.iter().any(|(node, peer)| {
+            peer.up && !peer.lists.holds.is_empty() && ports.expects_replies_from(node, &self.name)
+        })
     }
 
     /// Whether the host has lost the default route that `address` would need on this link.

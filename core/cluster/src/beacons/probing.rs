@@ -497,6 +497,6 @@ impl Beacons {
 /// Whether the partner's beacons or its last heartbeat show that it holds an address that this node holds too.
 fn both_hold_an_address(partner: &Partner, parts: &Parts<'_>) -> bool {
     let Some(peer) = parts.peers.get(partner.address) else { return false };
-    partner.rule.conflicts().next().is_some()
+    partner.rule.contested_addresses().next().is_some()
         || peer.lists.holds.iter().any(|address| parts.local.holds(*address))
 }

@@ -26,8 +26,9 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::timing::with_drift;
 use standin_leases::{Leases, Plant};
 
+use super::conflicts::{OtherHold, Outcome, OwnHold};
 use super::frame::{self, Flags, Header, Mark, Sender};
-use super::pair_rule::{Heard, Times};
+use super::pair_rule::{Heard, Reply, Times};
 use super::partner::GRANT_MAX;
 use super::rivals::Weight;
 use super::senders::{Relation, Senders, is_same_cluster};
@@ -73,7 +74,7 @@ impl Beacons {
         // While heartbeats pass, they carry the reports on gateways.
         if is_partner
             && !from.gateways.is_empty()
-            && self.partner.as_ref().is_some_and(|partner| !partner.rule.is_echoed(now, &times))
+            && self.partner.as_ref().is_some_and(|partner| !partner.rule.has_recent_echo(now, &times))
         {
             self.gateway_reports_received(now, from.sender.address, from.gateways, parts.local);
         }
@@ -97,7 +98,7 @@ impl Beacons {
             && partner.address == from.sender.address
             && !marks.is_empty()
         {
-            partner.shares_addresses_with(&from.sender);
+            partner.record_possible_twin(&from.sender);
         }
         if has_missed_end_of_pair(&own.sender, &from.sender, parts) {
             self.former.add(now, from.sender.address);
@@ -140,10 +141,10 @@ impl Beacons {
                 && !received.marks.is_empty()
                 && (own.sender.is_quorum_alone() || sender.is_quorum_alone())
             {
-                link.hear_rival(cx.now, mac);
+                link.record_rival_mac(cx.now, mac);
             }
         } else if parts.peers.get(sender.address).is_some() {
-            link.hear(cx, received.mac, &received.from, own);
+            link.hear_member(cx, received.mac, &received.from, own);
             if received.is_partner {
                 self.track_record.beacon_arrived(received.interface, parts);
             }
@@ -193,8 +194,10 @@ impl Beacons {
         // While a pair begins or ends, its other node follows other rules, and counts as a rival.
         let is_rival = received.relation == Relation::Rival;
         if !is_rival {
-            let holds = received.marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_)));
-            partner.hear_beacon(now, own, from, holds);
+            partner.hear_beacon(now, own, from);
+            if received.marks.iter().any(|(_, mark)| matches!(mark, Mark::Held(_))) {
+                partner.record_holder(now, from);
+            }
         }
         partner.rule.hear_beacon();
 
@@ -203,7 +206,8 @@ impl Beacons {
         for &(address, mark) in &received.marks {
             // What such a rival wants is blocked all the same.
             if !is_rival || mark == Mark::Wanted {
-                link.is_urgent |= partner.rule.hear(now, (address, mark), heard, &situation);
+                let reply = partner.rule.hear_mark(now, address, mark, heard, &situation);
+                link.is_urgent |= reply == Reply::AtOnce;
             }
         }
     }
@@ -223,7 +227,7 @@ impl Beacons {
         let from = &received.from;
         // If this is a former partner, it still runs under its old list, and the status has to warn of it.
         if from.sender.is_quorum_alone() && from.sender.founded == own.founded {
-            self.former.hear(now, from.sender.address);
+            self.former.record_old_list_beacon(now, from.sender.address);
         }
 
         let mut yielded = Vec::new();
@@ -231,9 +235,9 @@ impl Beacons {
             if mark == Mark::Wanted {
                 // A former partner acquires the address after its notice, and may not hear of a new holder in time.
                 if received.is_binding && own.needs_majority && !quorum.leases().serves(address) {
-                    self.rivals.hear(now, address, from.sender, from.grant, Weight::Binding);
+                    self.rivals.record_claim(now, address, from.sender, from.grant, Weight::Binding);
                 }
-                self.rivals.hear_wanted(now, address, &from.sender, from.grant);
+                self.rivals.renew_claim(now, address, &from.sender, from.grant);
             }
 
             let Mark::Held(age) = mark else { continue };
@@ -243,15 +247,17 @@ impl Beacons {
             if quorum.leases().serves(address) {
                 // Both hosts hold the address.
                 let own_age = self.held_since.get(&address).map_or(Duration::ZERO, |since| now.since(*since));
-                let is_outranked = link.conflicts.hear(now, address, (own, own_age), (from, age));
-                if is_outranked && !parts.settings.plants.has(Plant::OutrankedHolderStays) {
+                let own_hold = OwnHold { sender: own, age: own_age };
+                let outcome =
+                    link.conflicts.record_hold(now, address, own_hold, OtherHold { header: from, age });
+                if outcome == Outcome::Yield && !parts.settings.plants.has(Plant::OutrankedHolderStays) {
                     yielded.push(address);
                     weight = Weight::Prevailing;
                 }
             } else if received.is_binding {
                 weight = Weight::Binding;
             }
-            self.rivals.hear(now, address, from.sender, from.grant, weight);
+            self.rivals.record_claim(now, address, from.sender, from.grant, weight);
         }
 
         if !yielded.is_empty() {

@@ -14,13 +14,13 @@
 //! Beacons can be forged, so a majority usually heeds them only for open addresses. An answer of a greater [`Weight`] also
 //! reopens a settled address. If two hosts already serve an address, [`conflicts`](super::conflicts) decides which one yields.
 //!
-//! `receiving.rs` passes the rivals' beacons in. `mod.rs` calls `poll`, sends `asked` in beacons, takes `withheld` out of the
-//! offers, and passes `barred` to the pair rule. This file relies on:
+//! `receiving.rs` passes the rivals' beacons in. `following.rs` calls `poll` and passes `barred` to the pair rule,
+//! `marks.rs` puts `asked` into beacons, and `mod.rs` takes `withheld` out of the offers. This file relies on:
 //!
 //! - `Senders` (`senders.rs`): whether a holder is still a rival, and the peers and former partners.
 //! - `Sender::is_quorum_alone`: the node serves without others, as a single voter or a node of a *pair* (two voters) does.
 //! - `Leases::serves`: this node has acquired an address. A peer's `lists.holds` are only assigned to it.
-//! - `NOTICE` (`pair_rule.rs`): how long a node waits for objections to its beacons.
+//! - `NOTICE` (`pair_times.rs`): how long a node waits for objections to its beacons.
 //!
 //! A *grant* is the longest time for which a node may serve without renewing its lease.
 
@@ -33,7 +33,7 @@ use standin_leases::lists::Addresses;
 use standin_leases::{Leases, Mode};
 
 use super::frame::Sender;
-use super::pair_rule::NOTICE;
+use super::pair_times::NOTICE;
 use super::senders::{Relation, Senders};
 use crate::api::config::AddressConfig;
 use crate::api::notice::Notice;
@@ -110,6 +110,13 @@ impl Answer {
     fn only_covers_old_lease(&self) -> bool {
         self.has_joined && self.weight > Weight::Advisory
     }
+}
+
+/// The addresses that this node leaves to one rival.
+pub(super) struct RivalClaims {
+    /// The rival's node address.
+    pub(super) holder: IpAddr,
+    pub(super) addresses: Vec<IpAddr>,
 }
 
 /// When the first and the last of a run of rivals' beacons arrived. A silence of [`REMEMBERED`] ends a run.
@@ -209,11 +216,11 @@ impl Rivals {
             self.open.entry(*address).or_default();
         }
 
-        self.ask(now);
+        self.wait_for_answers(now);
     }
 
     /// Makes the open addresses wait for answers, since this node may have missed some.
-    pub(super) fn ask(&mut self, now: Instant) {
+    pub(super) fn wait_for_answers(&mut self, now: Instant) {
         self.asks_until = self.asks_until.max(now + NOTICE);
         self.may_repeat = true;
         self.due = now;
@@ -234,7 +241,7 @@ impl Rivals {
         if mode == Mode::Single || self.knows_rival(now) {
             self.reopen(now);
         } else {
-            self.ask(now);
+            self.wait_for_answers(now);
         }
     }
 
@@ -243,7 +250,7 @@ impl Rivals {
         for address in core::mem::take(&mut self.settled) {
             self.open.insert(address, None);
         }
-        self.ask(now);
+        self.wait_for_answers(now);
     }
 
     /// Opens all addresses, and waits for answers for longer than usual.
@@ -253,12 +260,12 @@ impl Rivals {
     }
 
     /// Makes a poll due, because the holders in this cluster, or its node list, may have changed.
-    pub(super) const fn invalidate(&mut self) {
+    pub(super) const fn request_poll(&mut self) {
         self.due = Instant::START;
     }
 
     /// Records a beacon in which a rival claims one of this node's addresses.
-    pub(super) fn hear(
+    pub(super) fn record_claim(
         &mut self,
         now: Instant,
         address: IpAddr,
@@ -298,7 +305,7 @@ impl Rivals {
     }
 
     /// Renews a claim whose holder now marks the address as wanted, as a node of a pair does while it releases an address.
-    pub(super) fn hear_wanted(&mut self, now: Instant, address: IpAddr, sender: &Sender, grant: Duration) {
+    pub(super) fn renew_claim(&mut self, now: Instant, address: IpAddr, sender: &Sender, grant: Duration) {
         if let Some(Some(answer)) = self.open.get_mut(&address)
             && answer.holder.is_same_daemon(sender)
         {
@@ -309,7 +316,7 @@ impl Rivals {
     /// Leaves an address to the other node of a pair that has just ended, for as long as its last beacon counts.
     ///
     /// If the address has an answer already, that stays as it is, with its own holder, weight and expiry.
-    pub(super) fn wait_for(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
+    pub(super) fn inherit_block(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
         let answer = Answer {
             holder,
             until,
@@ -435,7 +442,7 @@ impl Rivals {
 
         if has_new_answer {
             self.log_at = cx.now + LOG_EVERY;
-            for (holder, addresses) in self.claims_by_holder() {
+            for RivalClaims { holder, addresses } in self.claims_by_holder() {
                 cx.notice(Notice::OtherCluster { addresses, at: holder });
             }
         }
@@ -533,7 +540,7 @@ impl Rivals {
     }
 
     /// The interval between questions, if the regular beacons are too few.
-    pub(super) fn urgency(&self, now: Instant) -> Option<Duration> {
+    pub(super) fn urgent_interval(&self, now: Instant) -> Option<Duration> {
         if self.is_asking(now) {
             Some(FIRST_QUESTIONS_EVERY)
         } else if self.expiry.is_some_and(|expiry| now + ASK_AGAIN >= expiry) {
@@ -551,8 +558,8 @@ impl Rivals {
             .map(|(address, _)| *address)
     }
 
-    /// The node address of each rival, with the addresses that this node leaves to it.
-    pub(super) fn claims_by_holder(&self) -> Vec<(IpAddr, Vec<IpAddr>)> {
+    /// What this node leaves to each rival.
+    pub(super) fn claims_by_holder(&self) -> Vec<RivalClaims> {
         let mut by_holder: BTreeMap<IpAddr, Vec<IpAddr>> = BTreeMap::new();
         for (address, answer) in &self.open {
             if let Some(answer) = answer
@@ -561,7 +568,11 @@ impl Rivals {
                 by_holder.entry(answer.holder.address).or_default().push(*address);
             }
         }
-        by_holder.into_iter().take(REPORTED_HOLDERS_MAX).collect()
+        by_holder
+            .into_iter()
+            .take(REPORTED_HOLDERS_MAX)
+            .map(|(holder, addresses)| RivalClaims { holder, addresses })
+            .collect()
     }
 
     pub(super) const fn next_deadline(&self) -> Instant {

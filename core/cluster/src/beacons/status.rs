@@ -25,7 +25,9 @@ use standin_base::time::Instant;
 use standin_leases::Member;
 
 use super::Beacons;
+use super::conflicts::Contested;
 use super::partner::Partner;
+use super::rivals::RivalClaims;
 use crate::api::beacon_types::BeaconStatus;
 use crate::api::config::AddressConfig;
 use crate::api::status::{NodeStatus, Status, Warning};
@@ -36,18 +38,17 @@ impl Beacons {
     /// The partner of a pair, if its heartbeats do not arrive and its beacons say that it serves an address.
     pub(crate) fn unheard_holder(&self, now: Instant, address: IpAddr, peers: &Peers) -> Option<Member> {
         let partner = self.partner.as_ref()?;
-        let (_, held_until) = partner.rule.partner_held(address)?;
+        let service = partner.rule.partner_service(address)?;
         let peer = peers.get(partner.address)?;
 
         let is_unheard = !peer.up && !peer.has_stopped();
-        (is_unheard && now < held_until).then_some(peer.member)
+        (is_unheard && now < service.valid_until).then_some(peer.member)
     }
 
     /// When the partner's beacons last said that it serves an address.
     pub(crate) fn partner_last_held(&self, address: IpAddr) -> Option<Instant> {
         let partner = self.partner.as_ref()?;
-        let (last_held, _) = partner.rule.partner_held(address)?;
-        Some(last_held)
+        Some(partner.rule.partner_service(address)?.heard_at)
     }
 
     /// When the last reply to a beacon arrived from the nodes that have since stopped replying on an interface.
@@ -166,12 +167,12 @@ impl Beacons {
     fn split_brain_warnings(&self) -> Vec<Warning> {
         let mut by_holder: BTreeMap<IpAddr, BTreeSet<IpAddr>> = BTreeMap::new();
         for link in self.links.values() {
-            for (holder, address) in link.conflicts.iter() {
+            for Contested { holder, address } in link.conflicts.contested() {
                 by_holder.entry(holder).or_default().insert(address);
             }
         }
         if let Some(partner) = &self.partner {
-            for address in partner.rule.conflicts() {
+            for address in partner.rule.contested_addresses() {
                 by_holder.entry(partner.address).or_default().insert(address);
             }
         }
@@ -191,13 +192,13 @@ impl Beacons {
             status.warnings.push(warning);
         }
 
-        for former_partner in self.former.running(now) {
+        for former_partner in self.former.running_old_list(now) {
             status.warnings.push(Warning::FormerPartner { at: former_partner });
         }
 
         // Without a lease this node cannot serve anyway, and may be joining the cluster whose holders it hears.
         if status.majority == Some(true) {
-            for (holder, addresses) in self.rivals.claims_by_holder() {
+            for RivalClaims { holder, addresses } in self.rivals.claims_by_holder() {
                 status.warnings.push(Warning::OtherCluster { holder, addresses });
             }
         }
@@ -210,7 +211,7 @@ impl Beacons {
                 continue;
             }
             for node in &status.nodes {
-                if link.lost().any(|lost| lost == node.address) && is_up_with_working_interfaces(node) {
+                if link.lost_peers().any(|lost| lost == node.address) && is_up_with_working_interfaces(node) {
                     status
                         .warnings
                         .push(Warning::LinkSilent { node: node.name(), interface: link.name.clone() });

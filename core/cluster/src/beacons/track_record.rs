@@ -9,10 +9,10 @@
 //!
 //! An interface without a verdict restricts nothing: a host that has never met its partner must be able to serve.
 //!
-//! `mod.rs` calls `configure`, `receiving.rs` calls `beacon_arrived`, and `pairing.rs` calls `poll` and `restrict`. The
-//! verdicts are the `Passage`s of a `BeaconRecord`, which the host stores and returns at the next start. *The file* is the
-//! configuration. *Consent* is a heartbeat of the partner that echoes a recent one of this node. A `Peer` is what the
-//! partner's heartbeats have shown, and its `details` list its interfaces.
+//! `following.rs` calls `configure`, `receiving.rs` calls `beacon_arrived`, and `pairing.rs` calls `poll` and
+//! `withhold_unprotected`. The verdicts are the `Passage`s of a `BeaconRecord`, which the host stores and returns at the
+//! next start. *The file* is the configuration. *Consent* is a heartbeat of the partner that echoes a recent one of this
+//! node. A `Peer` is what the partner's heartbeats have shown, and its `details` list its interfaces.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -23,9 +23,10 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Leases;
 use standin_leases::ranks::Rank;
 
+use super::Parts;
+use super::groups::GroupKey;
 use super::last_held::LastHeld;
 use super::pair_rule::{PairRule, Times};
-use super::{GroupKey, Parts};
 use crate::api::beacon_types::{BeaconRecord, Passage};
 use crate::api::config::AddressConfig;
 use crate::api::host::Job;
@@ -153,7 +154,7 @@ impl TrackRecord {
         }
 
         self.store_verdicts(cx);
-        // While there are groups, `restrict` stores these addresses. But nothing calls it once the pair has ended.
+        // While there are groups, `withhold_unprotected` stores these addresses. But nothing calls it once the pair has ended.
         if self.groups.is_empty() {
             self.last_held.store(cx);
         }
@@ -241,7 +242,7 @@ impl TrackRecord {
 
     /// Tells the pair rule which addresses it may acquire only with consent. It also updates and stores `last_held`. To be
     /// called before the rule's poll, which resets `PairRule::is_due`.
-    pub(super) fn restrict(
+    pub(super) fn withhold_unprotected(
         &mut self,
         cx: &mut Context<'_>,
         rule: &mut PairRule,
@@ -254,7 +255,7 @@ impl TrackRecord {
         }
         let Some(peer) = self.partner(parts) else { return };
 
-        let is_echoed = rule.is_echoed(cx.now, times);
+        let is_echoed = rule.has_recent_echo(cx.now, times);
         self.has_changed |= self.last_held.follow_partner(peer, is_echoed, parts.is_stopping);
         // The rule is due whenever the addresses of either node change.
         if !self.has_changed && !rule.is_due(cx.now) {
@@ -269,7 +270,7 @@ impl TrackRecord {
                 withheld.extend(&group.addresses);
             }
         }
-        rule.follow_withheld(&withheld.into_iter().collect());
+        rule.follow_consent_only(&withheld.into_iter().collect());
 
         self.store_verdicts(cx);
         self.last_held.store(cx);

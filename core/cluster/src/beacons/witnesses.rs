@@ -3,9 +3,9 @@
 //! A *witness* is a node that only votes. If it is on the clients' link, it can tell which of two servers is cut off. Its
 //! interface there may have another name than theirs, so it also uses the interfaces that have its node addresses.
 //!
-//! A *node address* is one at which peers reach this node: its endpoint, or one of its `additional_addresses`. In `mod.rs`,
-//! `request_links` has the host open these interfaces and notes them in `Beacons::requested`. `follow` repeats that whenever
-//! `misses_link` is true.
+//! A *node address* is one at which peers reach this node: its endpoint, or one of its `additional_addresses`. In
+//! `interfaces.rs`, `request_links` has the host open these interfaces and notes them in `Beacons::requested`. `follow`
+//! repeats that whenever `is_witness_missing_link` is true.
 
 use super::{Beacons, Parts};
 
@@ -21,7 +21,7 @@ pub(super) fn node_interfaces<'a>(parts: &Parts<'a>) -> impl Iterator<Item = &'a
 impl Beacons {
     /// Whether this node is a witness with a node address on an interface that it has not opened, as when a network comes
     /// up late.
-    pub(super) fn misses_link(&self, parts: &Parts<'_>) -> bool {
+    pub(super) fn is_witness_missing_link(&self, parts: &Parts<'_>) -> bool {
         let config = &parts.settings.config;
         // This runs with each input, so the cheap test that rules out most servers comes first.
         // That count is of the virtual IPs that this host may serve.

@@ -1,0 +1,111 @@
+//! Decides what this node's beacons say of each address, and packs that into each link's frames.
+//!
+//! A *mark* says that this node holds an address, wants it, asks for it, or stands by for it. In a pair (two voters) the
+//! marks come from the [pair rule](super::pair_rule), and otherwise from the addresses' states. `rivals` adds the addresses
+//! to ask for. A held mark states an *age*, by which two holders of one address decide which of them yields.
+//!
+//! This file owns `Beacons::held_since`, from which the ages count. It reads the leases' `Lists`: `holds` (assigned),
+//! `coming` (assigned, but not served yet) and `leaving` (being removed).
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use standin_base::time::Instant;
+use standin_leases::Mode;
+
+use super::frame::{self, Mark};
+use super::{Beacons, Parts};
+use crate::addresses::life_cycle::AddressState;
+use crate::quorum::Quorum;
+
+impl Beacons {
+    /// Gives each link the frames with this node's current marks.
+    #[inline(never)]
+    pub(super) fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) {
+        // In a pair the rule gives each group one age, and a majority states none.
+        if quorum.mode() == Mode::Single {
+            self.align_group_ages();
+        }
+        if self.links.is_empty() {
+            return;
+        }
+
+        let lists = quorum.leases().lists();
+        let mut marks: Vec<_> = if let Some(partner) = &self.partner {
+            partner.rule.marks().collect()
+        } else {
+            let listed = lists.holds.iter().chain(&lists.leaving);
+            listed
+                .filter_map(|&address| Some((self.unpaired_mark(now, address, parts, quorum)?, address)))
+                .collect()
+        };
+
+        // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
+        for (mark, address) in &mut marks {
+            if age_origin(*mark).is_some() && lists.coming.contains(address) {
+                *mark = Mark::HELD_WITHOUT_AGE;
+            }
+        }
+        self.held_since =
+            marks.iter().filter_map(|&(mark, address)| Some((address, age_origin(mark)?))).collect();
+        marks.extend(self.rivals.asked().map(|address| (Mark::Asked, address)));
+
+        let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
+        for (mark, address) in marks {
+            // An address that a reload has removed may have been on any link.
+            let names = parts.local.configured(address).map_or(&self.requested, |config| &config.interfaces);
+            for name in names {
+                by_link.entry(name).or_default().push((mark, address));
+            }
+        }
+        for (name, link) in &mut self.links {
+            link.set_frames(frame::pack(by_link.remove(name).unwrap_or_default()));
+        }
+    }
+
+    /// Gives all addresses of a group the age of its oldest. A group is yielded as a whole, so they must rank alike.
+    fn align_group_ages(&mut self) {
+        for group in self.rivals.groups() {
+            let oldest = group.iter().filter_map(|address| self.held_since.get(address).copied()).min();
+            if let Some(oldest) = oldest {
+                for address in group {
+                    self.held_since.insert(*address, oldest);
+                }
+            }
+        }
+    }
+
+    /// The mark of an address that is assigned to this node or is leaving it, outside a pair.
+    fn unpaired_mark(
+        &self,
+        now: Instant,
+        address: IpAddr,
+        parts: &Parts<'_>,
+        quorum: &Quorum,
+    ) -> Option<Mark<Instant>> {
+        match parts.addresses.state(address, quorum) {
+            AddressState::Open => Some(match quorum.mode() {
+                // A majority wins or stays whatever the ages.
+                Mode::Majority => Mark::HELD_WITHOUT_AGE,
+                Mode::Single | Mode::Pair => {
+                    Mark::Held(self.held_since.get(&address).copied().unwrap_or(now))
+                }
+            }),
+            // The address still answers. But if a rival holds it too, that rival must not yield to this node.
+            AddressState::Leaving if !self.is_barred(address) => Some(Mark::HELD_WITHOUT_AGE),
+            AddressState::Leaving
+            | AddressState::Absent
+            | AddressState::Wanted
+            | AddressState::Suspended
+            | AddressState::Leftover => None,
+        }
+    }
+}
+
+/// The time from which a mark's age counts, if it is held with an age.
+fn age_origin(mark: Mark<Instant>) -> Option<Instant> {
+    let Mark::Held(since) = mark else { return None };
+    (since != Instant::NEVER).then_some(since)
+}
