@@ -4,10 +4,9 @@
 //! no heartbeats. In a larger cluster each node also [relays](crate::reachability::relay) the reports of others, for peers that
 //! cannot hear each other. Hosts may name their interfaces differently, so a report names its link by a [`LinkId`].
 //!
-//! `mod.rs`, `sending.rs` and `receiving.rs` pass reports in and out, and `node/sending.rs` appends the relayed ones.
-//! Each link's `gateway`
-//! (`reachability/gateway.rs`) makes this node's report and judges those of peers. `reachability/gateway_reports.rs` encodes
-//! them, as one of the *tagged fields* that follow a heartbeat.
+//! `mod.rs`, `sending.rs` and `receiving.rs` pass reports in and out, and `node/sending.rs` appends the relayed ones. Each
+//! link's `gateway` (`reachability/gateway.rs`) makes this node's report and judges those of peers.
+//! `reachability/gateway_reports.rs` encodes them, as one of the *tagged fields* that follow a heartbeat.
 //!
 //! A `Finding` is `Vouches` if the gateway has answered, and `Silent` if it has not. `while_apart` is the finding from the
 //! time when the two nodes of a pair could not hear each other.
