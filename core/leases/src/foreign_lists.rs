@@ -4,8 +4,8 @@
 //! rules do, as soon as the sides hear each other. A node *defers* by keeping a silence in which it neither grants nor
 //! votes. A *warning* is [`Message::ServedElsewhere`]. It is *first-hand* if its sender's own cluster serves.
 //!
-//! `voters.rs` implements rule 1. `membership/rivals.rs` and the caller rank the lists for rule 3, and implement rule 4
-//! and the check of a warning's address. This file has the rest of rules 2 and 3.
+//! This file implements rules 2 and 3, except for the ranking of the lists and the check of a warning's address, which its
+//! callers do. Rule 1 is in `voters.rs`, and rule 4 in `membership/rivals.rs`.
 //!
 //! 1. In CTDB mode a lease holder adopts a new nodes file one voter at a time, each step 0.72 s after a majority has
 //!    made the last. Meanwhile no address is assigned and no election is held. A node without a lease adopts the file
@@ -88,7 +88,7 @@ impl Leases {
             Message::Revoked { incarnation } => {
                 // Rule 3: the other node has found an address on both, and has decided against this one.
                 let is_for_own_lease = *incarnation == self.incarnation && self.lease.is_held();
-                // The planted bug never obeys.
+                // The sender's verdict is overruled only if this node's own ranking contradicts it. The planted bug never obeys.
                 if is_for_own_lease && !own_list_prevails && !self.plants.has(Plant::RivalIgnoresTheVerdict) {
                     self.yield_to_foreign_list(now, out);
                 }
@@ -156,9 +156,9 @@ impl Leases {
     /// Whether the sender shared this node's list a moment ago, and will again after a round trip. Meanwhile permits keep
     /// an address on one of the two, so neither has to yield.
     fn is_switching_lists(&self, now: Instant, from: Option<Member>, report: &Report) -> bool {
-        self.needs_permits()
-            && report.hears.contains(self.me)
-            && from.is_some_and(|from| self.grants.covers(now, from, report.incarnation))
+        let sender_hears_me = report.hears.contains(self.me);
+        let sender_has_my_grant = from.is_some_and(|from| self.grants.covers(now, from, report.incarnation));
+        self.needs_permits() && sender_hears_me && sender_has_my_grant
     }
 
     /// Releases everything, and stays silent as behind a foreign list. The caller repeats this for as long as a node may
@@ -187,7 +187,8 @@ impl Leases {
     /// Whether this node is silent because it has learnt first-hand that nodes with a foreign voter list are serving.
     #[must_use]
     pub fn defers_to_foreign_list(&self, now: Instant) -> bool {
-        self.is_quarantined(now) && self.quarantine.saw_foreign_within(now, with_drift(self.longest_grant()))
+        let silence_length = with_drift(self.longest_grant());
+        self.is_quarantined(now) && self.quarantine.saw_foreign_within(now, silence_length)
     }
 
     /// Warns a node with the same list. Only recent first-hand knowledge is passed on, so warnings cannot echo.
@@ -211,8 +212,7 @@ impl Leases {
     fn yield_to_foreign_list(&mut self, now: Instant, out: &mut Vec<Effect>) {
         self.resign(out);
         self.start_incarnation(out);
-        // Addresses that have stayed on the host after an earlier lease (`lapse.rs`) are not served, so they remain so
-        // far.
+        // That has released only the served addresses. Those that an earlier lease has left on the host must go too.
         self.holdings.release_kept(out);
         self.quarantine.restart_behind_foreign(now);
     }

@@ -12,7 +12,7 @@
 //! - A node is *blank* while it has no committed list, and uses the nodes of its configuration instead.
 //! - A node is *active* while it has a lease and its *start-up silence* is over: the time after a start in which it grants
 //!   nothing, because it has forgotten its earlier grants. The code calls that its quarantine.
-//! - A node *abstains* while it neither gives nor counts grants, because its list may not have the real voters.
+//! - A node *abstains* while it neither gives nor counts grants, because its list may not have the cluster's current voters.
 //! - A *pair* is two voters under the two-node rule: either of them is a quorum.
 //! - A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 //!
@@ -33,31 +33,39 @@
 //! # Where things are
 //!
 //! The caller is `core/cluster/src/quorum/mod.rs`. It owns a `Membership` beside the node's `Leases`, the state machine for
-//! grants and elections, and lends that to most calls. This file has the state, the two entry points
-//! [`Membership::receive`] and [`Membership::poll`], and a follower's part in a change. The submodules add these methods:
+//! grants and elections, and lends that to most calls. This file has the state, [`Membership::poll`], and the sending of
+//! this node's list. Each submodule adds the methods for one subject:
 //!
-//! | module | methods that this file calls | subject |
-//! |---|---|---|
-//! | `changes` | `poll_list_changes`, `majority_agrees` | the leader proposes and commits the next list |
-//! | `adoption` | `adoption`, `list_of_changed_file` | whether another list replaces this node's |
-//! | `activation` | `activate` | the switch to that list |
-//! | `storage` | `store` | writing the list and the promise to disk |
-//! | `heartbeats` | `record_heartbeat`, `forget_old_heartbeats`, `disagrees` | who runs, and with which configuration |
-//! | `founding` | `poll_founding`, `may_found`, `votes_while_blank` | whether a blank node votes |
-//! | `two_nodes` | `follows_two_node_rule`, `poll_contact`, `awaits_contact`, `hasten_pair` | how a pair begins and ends |
-//! | `older_lists` | `resume_older_list`, `poll_doubt` | a stored list that may have been truncated |
-//! | `other_lists` | `ask_for_lists`, `handle_refused_list` | the lists of nodes that get no heartbeats from this one |
-//! | `rivals` | `answer_rival` | a second cluster for the same addresses |
-//! | `force` | `planted_bug_ignores` | an operator's forced quorum |
+//! | module | subject |
+//! |---|---|
+//! | `receiving` | [`Membership::receive`], the entry point for messages |
+//! | `heartbeats` | who runs, and with which list and configuration |
+//! | `agreement` | whether the configurations agree on a change |
+//! | `changes` | the leader proposes and commits the next list |
+//! | `acceptance` | a node accepts and acknowledges a proposal |
+//! | `adoption` | whether another list replaces this node's |
+//! | `activation` | the switch to that list |
+//! | `storage` | writing the list and the promise to disk |
+//! | `founding` | whether a blank node votes |
+//! | `two_nodes` | how a pair begins and ends |
+//! | `contact` | a stored pair that others may have ended |
+//! | `older_lists` | a stored list that may have been truncated |
+//! | `other_lists` | the lists of nodes that get no heartbeats from this one |
+//! | `rivals` | a second cluster for the same addresses |
+//! | `force` | an operator's forced quorum |
 
+mod acceptance;
 mod activation;
 mod adoption;
+mod agreement;
 mod changes;
+mod contact;
 mod force;
 mod founding;
 mod heartbeats;
 mod older_lists;
 mod other_lists;
+mod receiving;
 mod rivals;
 mod storage;
 mod two_nodes;
@@ -71,47 +79,29 @@ use core::net::IpAddr;
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::{Duration, Instant};
 
+use self::acceptance::AcceptedProposal;
 use self::adoption::Adoption;
+pub use self::agreement::nodes_digest;
 use self::changes::Proposal;
 pub use self::force::Refusal;
 use self::founding::Founding;
-use self::heartbeats::{Peer, Sequence};
+use self::heartbeats::Peer;
 pub use self::other_lists::KnownList;
 use self::other_lists::ReceivedList;
+pub use self::receiving::{Incoming, Routing};
 use self::storage::Storage;
 use self::two_nodes::follows_two_node_rule;
-use super::lists::digest;
-use super::message::{Envelope, Message};
-use super::node_list::{GENERATION_SHIFT, ListVersion, NODES_MAX, NodeList};
+use super::message::Message;
+use super::node_list::{ListVersion, NODES_MAX, NodeList};
 use super::timing::Timing;
 use super::{Config, Effect, Leases, Plant, Plants};
-
-/// A message from another host, under whichever list.
-#[derive(Clone, Copy, Debug)]
-pub struct Incoming<'a> {
-    /// The sender's node address.
-    pub from: IpAddr,
-    /// The message, with the sender's number and the name of its list.
-    pub envelope: &'a Envelope,
-    /// What came with a heartbeat; the default for any other message.
-    pub advertisement: Advertisement,
-}
-
-/// What the caller does with a message after [`Membership::receive`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Routing {
-    /// Nothing: the message was for the membership alone.
-    Consumed,
-    /// It passes the message on to the leases.
-    ToLeases,
-}
 
 /// A node without a heartbeat for this long counts as down.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval of polls, and so of retransmissions of a list.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// How long configurations may differ before that has consequences: they are edited one host at a time.
-const MISMATCH_GRACE: Duration = Duration::from_secs(3);
+/// What [`Advertisement::founded`] is for a list without an identity.
+const NO_IDENTITY: u64 = 0;
 
 /// One node's state in membership changes.
 #[derive(Clone, Debug)]
@@ -160,7 +150,7 @@ pub struct Membership {
     /// Leaving nodes that the caller does not want removed yet: see [`Membership::set_retained`].
     #[cfg_attr(feature = "serde", serde(default))]
     retained: Vec<IpAddr>,
-    /// A later committed list that omits this node. `list` then stays the last one that named it, and `latest` returns this.
+    /// A later committed list that omits this node. `list` then stays the last one that named it, and `latest_list` returns this.
     removed_by: Option<NodeList>,
     /// When this node last considered asking for the others' lists.
     asked_at: Instant,
@@ -175,19 +165,10 @@ pub struct Membership {
     mismatch_reported: bool,
     /// Since when the other nodes have agreed on a different configuration.
     outvoted_since: Option<Instant>,
-    /// When [`Membership::poll`] last ran. `hasten_pair` resets it, to make the next poll due at once.
+    /// When [`Membership::poll`] last ran. It is reset to make the next poll due at once.
     polled_at: Instant,
     /// Whether the list has changed since the caller last asked.
     changed: bool,
-}
-
-/// A proposal that this node has accepted.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct AcceptedProposal {
-    list: NodeList,
-    /// The leader that is waiting for the acknowledgement. It may be this node.
-    proposer: IpAddr,
 }
 
 /// What a node's heartbeats must tell the others for membership changes. The caller chooses how it travels.
@@ -207,6 +188,13 @@ pub struct Advertisement {
     /// Whether the node gives no vote, because it is blank and [may not found a cluster](Membership::set_new_cluster),
     /// or not yet.
     pub abstains: bool,
+}
+
+impl Advertisement {
+    /// Whether the node's list has an identity, which tells its cluster from others.
+    const fn has_identity(self) -> bool {
+        self.founded != NO_IDENTITY
+    }
 }
 
 impl Membership {
@@ -257,7 +245,8 @@ impl Membership {
         membership
     }
 
-    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` becomes `Config::incarnation`.
+    /// The leases of this node as it starts; `None` if its list does not name it. `incarnation` tells this run
+    /// from the node's earlier ones: see [`Config::incarnation`].
     #[must_use]
     pub fn start_leases(
         &self,
@@ -268,16 +257,18 @@ impl Membership {
     ) -> Option<Leases> {
         let me = self.list.find(self.me)?;
         let voters = self.list.voters().collect();
-        // This only enables the two-node rule. `constrain` suspends it unless this node is in a pair.
+        // This only enables the two-node rule. `configure_leases` suspends it unless this node is in a pair.
         let config = Config { me, voters, timing, incarnation, two_node_rule: true, plants };
 
         let mut leases = Leases::new(config, now);
-        self.constrain(now, &mut leases);
+        self.configure_leases(now, &mut leases);
         Some(leases)
     }
 
     /// Tells the leases whether this node votes, whether two voters are a pair, and the earliest term to use.
-    fn constrain(&self, now: Instant, leases: &mut Leases) {
+    ///
+    /// It must follow every switch of lists. Each poll repeats it.
+    fn configure_leases(&self, now: Instant, leases: &mut Leases) {
         // An active node keeps its vote, so that a reload takes no address from a cluster that is just being founded.
         let waits_for_list = self.is_blank() && !self.votes_while_blank(leases) && !leases.is_active(now);
         leases.voters.set_abstaining(waits_for_list || self.awaits_contact());
@@ -370,33 +361,6 @@ impl Membership {
         self.retained = nodes.collect();
     }
 
-    /// A running node whose different configuration has been blocking the change to this node's. It is returned once
-    /// per configuration, after a grace period.
-    pub fn take_mismatch(&mut self, now: Instant) -> Option<IpAddr> {
-        let is_in_grace = now.since(self.configured_at) < MISMATCH_GRACE;
-        if self.mismatch_reported || is_in_grace || self.list.has_staying_nodes(&self.configured) {
-            return None;
-        }
-
-        let blocking_node = self.blocking_node(now)?;
-        self.mismatch_reported = true;
-        Some(blocking_node)
-    }
-
-    /// The first node whose configuration keeps the list from changing to this node's configuration.
-    fn blocking_node(&self, now: Instant) -> Option<IpAddr> {
-        // A change needs the agreement of every configured node that runs.
-        if let Some(node) = self.configured.iter().find(|node| self.disagrees(now, **node)) {
-            return Some(*node);
-        }
-
-        // Of the current voters, it needs only a majority.
-        if self.majority_agrees(now) {
-            return None;
-        }
-        self.list.voter_addresses().find(|voter| self.disagrees(now, *voter))
-    }
-
     /// Whether it is time to [`poll`](Self::poll).
     #[must_use]
     pub fn is_due(&self, now: Instant) -> bool {
@@ -417,9 +381,9 @@ impl Membership {
         self.poll_contact(now);
         self.poll_doubt(now);
         self.poll_founding(now);
-        self.constrain(now, leases);
+        self.configure_leases(now, leases);
 
-        self.store(now, leases, out);
+        self.store_if_due(now, leases, out);
         self.ask_for_lists(now, leases, out);
 
         // Only a leader with a lease changes the list. Any other node drops the state that it had as the leader.
@@ -431,192 +395,15 @@ impl Membership {
         self.proposal = None;
         self.outvoted_since = None;
         // A blank node follows edits of its configuration. Its lease was from other voters, so it starts over.
-        if let Some(list) = self.list_of_changed_file(now, leases) {
+        if let Some(list) = self.list_of_edited_configuration(now, leases) {
             self.activate(now, list, Adoption::Foreign, leases, out);
         }
     }
 
-    /// Handles any message before the leases do, and decides whether they get it too.
-    pub fn receive(
-        &mut self,
-        now: Instant,
-        incoming: Incoming<'_>,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) -> Routing {
-        let Incoming { from, envelope, advertisement } = incoming;
-        let message = &envelope.message;
-
-        self.handle_heartbeat(now, from, envelope, advertisement, leases, out);
-        if self.planted_bug_ignores(now, from, message, leases) {
-            return Routing::Consumed;
-        }
-
-        // A removed node only notes the answer, for `force_refusal`. On other nodes the leases defer to the sender.
-        if matches!(message, Message::ServedElsewhere { by_sender: true }) && self.is_known(from) {
-            self.active_elsewhere.insert(from, now);
-            if self.is_removed() {
-                return Routing::Consumed;
-            }
-        }
-
-        // `envelope.voters` is the name of the sender's list. This step can switch to that list, so it comes before the
-        // message itself is handled.
-        if envelope.voters != self.name || self.is_removed() {
-            self.handle_other_name(now, from, envelope, leases, out);
-        }
-        self.handle_list_message(now, from, envelope, leases, out)
-    }
-
-    /// If the message is a heartbeat, records it, and answers a sender that uses another list.
-    fn handle_heartbeat(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        envelope: &Envelope,
-        advertisement: Advertisement,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) {
-        let Message::Heartbeat { report, term, number, .. } = &envelope.message else { return };
-        let sender = Peer {
-            received_at: now,
-            sequence: Sequence { incarnation: report.incarnation, number: *number },
-            list_name: envelope.voters,
-            leased: report.leased,
-            generation: term.number >> GENERATION_SHIFT,
-            hears_me: report.hears.contains(leases.me),
-            advertisement,
-        };
-        self.record_heartbeat(from, sender);
-
-        // `founded` stands for the cluster's identity in a heartbeat, and 0 means that the sender has none.
-        let is_same_cluster = advertisement.founded != 0 && advertisement.founded == self.founded();
-        if sender.list_name == self.name {
-            // The leases ignore a non-voter. But it accepts no proposal of an earlier term than it has stored, so the
-            // leader has to learn its term.
-            if leases.leads() && self.is_non_voter(from) {
-                leases.observe_term(*term);
-            }
-        } else if is_same_cluster {
-            // Even an unknown host gets the list: it may be the replaced node of a pair, which serves alone.
-            self.send_list(from, out);
-        } else {
-            self.answer_rival(now, from, &sender, report, leases, out);
-        }
-    }
-
-    /// Handles a message whose header names another list, or any message once this node has been removed.
-    fn handle_other_name(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        envelope: &Envelope,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) {
-        // No node uses a proposal before its commit. So if the sender uses the accepted one, it has been committed.
-        let committed = self.accepted.take_if(|accepted| accepted.list.name() == envelope.voters);
-        if let Some(committed) = committed {
-            self.activate(now, committed.list, Adoption::Later, leases, out);
-        } else if matches!(envelope.message, Message::Heartbeat { .. }) {
-            self.inform(from, out);
-        }
-    }
-
-    /// Handles [`Message::NodeList`] and [`Message::ListStored`]. All other messages go to the leases.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are for the leases")]
-    fn handle_list_message(
-        &mut self,
-        now: Instant,
-        from: IpAddr,
-        envelope: &Envelope,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) -> Routing {
-        // Proposals and acknowledgements count only between nodes with the same list, so no step of a change is skipped.
-        let uses_same_list = envelope.voters == self.name;
-
-        match &envelope.message {
-            Message::NodeList { list: committed, is_committed: true } => {
-                if let Some(adoption) = self.adoption(now, from, committed, leases) {
-                    self.activate(now, NodeList::clone(committed), adoption, leases, out);
-                } else {
-                    self.handle_refused_list(now, from, committed, leases, out);
-                }
-            }
-            Message::NodeList { list: proposed, is_committed: false } => {
-                if uses_same_list && self.list.find(from).is_some() {
-                    self.accept(now, from, proposed, leases, out);
-                }
-            }
-            Message::ListStored { version } => {
-                if uses_same_list && let Some(proposal) = &mut self.proposal {
-                    proposal.record_acknowledgement(from, *version);
-                    self.hasten_pair();
-                }
-            }
-            _ => return Routing::ToLeases,
-        }
-        Routing::Consumed
-    }
-
-    /// Accepts a proposal, this node's own too, unless this node has accepted a later one.
-    fn accept(
-        &mut self,
-        now: Instant,
-        proposer: IpAddr,
-        proposed: &NodeList,
-        leases: &mut Leases,
-        out: &mut Vec<Effect>,
-    ) {
-        // The promised version itself passes, because the leader repeats a proposal until it is acknowledged.
-        let version = proposed.version;
-        let is_outdated = version <= self.list.version || version < self.promised;
-        if self.is_removed() || leases.voters.is_abstaining() || is_outdated {
-            return;
-        }
-
-        leases.observe_term(version.term);
-        if version != self.promised {
-            self.promised = version;
-            self.storage.invalidate();
-        }
-        if self.is_blank() {
-            // Should this node lead next, it founds no second cluster: the proposer may have committed this one.
-            self.list.identity = proposed.identity;
-        }
-        self.accepted = Some(AcceptedProposal { list: proposed.clone(), proposer });
-
-        // If this starts a write, `acknowledge` does nothing yet, and `stored` calls it again when the write is done.
-        self.store(now, leases, out);
-        self.acknowledge(now, leases, out);
-    }
-
-    /// Acknowledges the accepted proposal, if this node is ready to.
-    fn acknowledge(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
-        let Some(AcceptedProposal { proposer, .. }) = self.accepted else { return };
-
-        // The promise has to survive a restart, so it must be on disk first.
-        if !self.storage.is_current() {
-            return;
-        }
-        // During its start-up silence, this node would become a voter that grants nothing. The planted bug skips the wait.
-        if leases.is_quarantined(now) && !leases.plants.has(Plant::SilentNodeGetsAVote) {
-            return;
-        }
-
-        if proposer != self.me {
-            out.push(Effect::SendToAddress(proposer, Message::ListStored { version: self.promised }));
-        } else if let Some(proposal) = &mut self.proposal {
-            proposal.record_acknowledgement(self.me, self.promised);
-        }
-    }
-
     /// Sends the committed list to a host that uses another, unless that host has nothing to do with this cluster.
-    fn inform(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
+    fn send_list_if_related(&mut self, to: IpAddr, out: &mut Vec<Effect>) {
         // A blank node may be waiting to be added, so it must answer nodes that it has never heard of.
-        if self.is_known(to) || self.removed_nodes.contains(&to) || self.is_blank() {
+        if self.is_listed_or_configured(to) || self.removed_nodes.contains(&to) || self.is_blank() {
             self.send_list(to, out);
         }
     }
@@ -631,25 +418,20 @@ impl Membership {
         let is_first_time = self.informed.insert(to);
         if is_first_time {
             // A removed node sends the list that removed it, because it may be the only node left that knows that list.
-            let list = Box::new(self.latest().clone());
+            let list = Box::new(self.latest_list().clone());
             out.push(Effect::SendToAddress(to, Message::NodeList { list, is_committed: true }));
         }
     }
 
     /// Whether a host is in a list or in the configuration.
-    fn is_known(&self, host: IpAddr) -> bool {
+    fn is_listed_or_configured(&self, host: IpAddr) -> bool {
         self.list.find(host).is_some()
-            || self.latest().find(host).is_some()
+            || self.latest_list().find(host).is_some()
             || self.configured.contains(&host)
     }
 
-    /// Whether a host is listed, but has no vote.
-    fn is_non_voter(&self, host: IpAddr) -> bool {
-        self.list.iter().any(|(_, entry)| entry.address == host && !entry.votes)
-    }
-
     /// The latest list of its cluster that this node knows. It differs from `list` only if this node has been removed.
-    fn latest(&self) -> &NodeList {
+    fn latest_list(&self) -> &NodeList {
         self.removed_by.as_ref().unwrap_or(&self.list)
     }
 
@@ -660,31 +442,11 @@ impl Membership {
 
     /// When this node's cluster was founded, as in [`Advertisement::founded`].
     fn founded(&self) -> u64 {
-        self.list.identity.map_or(0, |identity| identity.founded)
+        self.list.identity.map_or(NO_IDENTITY, |identity| identity.founded)
     }
 
     /// Whether the list comes from the configuration alone. Other nodes may know a committed one.
     fn is_blank(&self) -> bool {
         !self.list.is_committed()
-    }
-}
-
-/// A 30-bit digest of a set of nodes, independent of their order. Never 0.
-#[must_use]
-pub fn nodes_digest(nodes: &[IpAddr]) -> u32 {
-    let sorted: BTreeSet<&IpAddr> = nodes.iter().collect();
-    let bytes: Vec<u8> = sorted.iter().flat_map(|address| ipv6_octets(address)).collect();
-
-    // A heartbeat's flags have room for 30 bits, in which 0 stands for no digest.
-    let full = digest(&bytes);
-    let folded = ((full >> 32) ^ full) as u32;
-    (folded >> 2).max(1)
-}
-
-/// The bytes of an IPv6 address, or of an IPv4 address that is mapped to one.
-const fn ipv6_octets(address: &IpAddr) -> [u8; 16] {
-    match address {
-        IpAddr::V4(ipv4) => ipv4.to_ipv6_mapped().octets(),
-        IpAddr::V6(ipv6) => ipv6.octets(),
     }
 }

@@ -16,7 +16,7 @@
 //! - `quarantine` is the start-up silence, in which a node that has forgotten its grants gives none.
 //! - `start_incarnation` gives up the lease and releases the addresses.
 //!
-//! `Membership::constrain` calls `set_pair` and `set_abstaining`, and `heartbeat.rs` calls `renewed`.
+//! `Membership::configure_leases` calls `set_pair` and `set_abstaining`, and `heartbeat.rs` calls `renewed`.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -59,7 +59,7 @@ pub(super) struct Voters {
     two_node_rule: bool,
     /// Whether that rule is suspended, because two voters are only a stage of a change.
     suspended: bool,
-    /// Whether this node neither gives nor counts grants, because these may not be the real voters.
+    /// Whether this node neither gives nor counts grants, because these may not be the cluster's current voters.
     abstaining: bool,
     /// Whether the voters count as changing until this set is settled. It is not cleared then: see `voters_are_changing`.
     changed: bool,
@@ -94,10 +94,11 @@ impl Leases {
     pub fn step_voters(&mut self, now: Instant, wanted: &BTreeSet<Member>) -> bool {
         let mentioned = self.voters.all.iter().chain(wanted).copied();
         let differing = mentioned.filter(|member| self.voters.contains(*member) != wanted.contains(member));
-        let Some(next) = differing.min() else { return false };
+        let Some(member) = differing.min() else { return false };
 
         if !self.lease.is_held() {
-            // No majority shares this node's list, so it adopts the new one as if it had just started.
+            // Without a lease, nothing shows that a majority shares this node's list. So it adopts the new one as if it had
+            // just started.
             self.voters = Voters::new(wanted.clone(), self.voters.two_node_rule);
             self.quarantine.restart(now);
 
@@ -108,16 +109,16 @@ impl Leases {
         }
 
         // A node with a lease never adds or removes itself.
-        if !self.voters_are_settled(now) || next == self.me {
+        if !self.voters_are_settled(now) || member == self.me {
             return false;
         }
 
         let mut voters = self.voters.all.clone();
-        match voters.binary_search(&next) {
+        match voters.binary_search(&member) {
             Ok(index) => {
                 voters.remove(index);
             }
-            Err(index) => voters.insert(index, next),
+            Err(index) => voters.insert(index, member),
         }
         // The planted bug, which only tests enable, skips the intermediate sets.
         if self.plants.has(Plant::TwoVotersAtOnce) {
@@ -153,6 +154,7 @@ impl Leases {
 
     /// Releases all addresses, forgets everything that refers to nodes by their numbers, and takes the number `me`.
     fn start_over_as(&mut self, now: Instant, me: Member, out: &mut Vec<Effect>) {
+        // If this node leads, it steps down.
         self.resign(out);
         self.start_incarnation(out);
         // Addresses that have stayed on the host, fenced, after an earlier lease must go too.
@@ -191,6 +193,8 @@ impl Leases {
         // Grants, votes and confirmations of the old voters must not add up with those of the new ones.
         self.lease.carry_over(lease_end);
         self.election.discard_tallies();
+
+        // The new voters are asked at once, so that they can renew the lease before it ends.
         self.heartbeats.send_at(now);
     }
 }
@@ -228,7 +232,7 @@ impl Voters {
         self.suspended = !is_pair;
     }
 
-    /// Sets whether this node neither gives nor counts grants, because these may not be the real voters.
+    /// Sets whether this node neither gives nor counts grants, because these may not be the cluster's current voters.
     pub(super) const fn set_abstaining(&mut self, abstaining: bool) {
         self.abstaining = abstaining;
     }

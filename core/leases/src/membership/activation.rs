@@ -6,13 +6,12 @@
 //! this node's pair. Otherwise the node *starts over*: it releases all addresses, forgets its grants, and keeps a start-up
 //! silence that outlasts them. So no lease is carried into a list whose voters would not respect it.
 //!
-//! The only entry point is `activate`. It relies on:
+//! The only entry point is `activate`, and nothing else replaces `list`. The caller's `Adoption` says whether the new list
+//! continues the old one (`Later`), does not (`Restart`), or is another cluster's (`Foreign`). The order of the steps matters:
+//! all that compare the two lists come before `install`.
 //!
-//! - `Adoption`, the caller's verdict: `Later` continues the old list, `Restart` does not, and `Foreign` is another cluster's.
-//! - `Leases::continue_with_voters` and `start_over_with_voters` (`voters.rs`), which replace the voters.
-//! - `two_nodes.rs`, for the end of a *pair*, which is two voters of which either is a quorum and can grant itself a lease.
-//! - `membership.rs`, for the fields and for `constrain`, which tells the leases whether this node votes and is in a pair.
-//!   A node is *blank* while it has no committed list, and `promised` is the latest version that it has accepted.
+//! A *pair* is two voters of which either is a quorum, and can grant itself a lease. A node is *blank* while it has no committed
+//! list, and `promised` is the latest version that it has accepted.
 
 use alloc::vec::Vec;
 
@@ -35,7 +34,7 @@ impl Membership {
         out: &mut Vec<Effect>,
     ) {
         // The limit depends on whether the list is this node's own proposal, which the next step forgets.
-        let lease_limit = self.lease_limit(now, &list, leases);
+        let lease_limit = self.lease_limit_after_pair(now, &list, leases);
         self.forget_proposals_and_waits();
 
         let Some(me) = list.find(self.me) else {
@@ -52,14 +51,10 @@ impl Membership {
             list.identity = self.list.identity;
         }
 
-        // These steps compare the two lists, so `self.list` is still the old one.
         // If a pair ends, the leader has to wait out the leases that its nodes have granted themselves.
         self.allow_for_leases_of_pair(now, &list, leases);
-        // A list of an older format does not state the two-node rule, so a pair goes on while its voters stay the same.
-        let keeps_unstated_rule =
-            list.two_node_rule.is_none() && list.has_same_voters(&self.list) && !start_over;
-        self.is_pair =
-            follows_two_node_rule(&list, self.me, &self.configured) || (self.is_pair && keeps_unstated_rule);
+        let continues_pair = self.keeps_unstated_pair(&list) && !start_over;
+        self.is_pair = follows_two_node_rule(&list, self.me, &self.configured) || continues_pair;
         self.forget_removed_nodes(&list, leases);
 
         let voters = list.voters().collect();
@@ -76,6 +71,11 @@ impl Membership {
         }
 
         self.install(now, list, leases, out);
+    }
+
+    /// Whether this node's pair goes on under a list of an older format, which does not state the two-node rule.
+    fn keeps_unstated_pair(&self, next: &NodeList) -> bool {
+        self.is_pair && next.two_node_rule.is_none() && next.has_same_voters(&self.list)
     }
 
     /// Forgets what applied only under the old list.
@@ -98,13 +98,13 @@ impl Membership {
         // Grants are recorded by the nodes' numbers, so they mean nothing once those have changed.
         let is_renumbered = !next.has_same_numbers(&self.list);
 
-        // `was_left_behind`: others have ended this node's pair while it served alone. `is_other_generation`: a quorum
-        // was forced between the two lists.
-        missed_removal
-            || is_renumbered
-            || self.was_left_behind(now, next, leases)
-            || self.is_removed()
-            || self.is_other_generation(next)
+        // Others have ended this node's pair while it served alone, so they may serve the same addresses by now.
+        let has_served_apart = self.was_left_behind(now, next, leases);
+
+        // After a forced quorum, the majorities of the two lists need not intersect.
+        let quorum_was_forced = self.is_other_generation(next);
+
+        missed_removal || is_renumbered || has_served_apart || self.is_removed() || quorum_was_forced
     }
 
     /// Notes which nodes `next` omits, and makes the leases forget them.
@@ -127,7 +127,7 @@ impl Membership {
         self.list = list;
         self.removed_by = None;
         self.changed = true;
-        self.constrain(now, leases);
+        self.configure_leases(now, leases);
 
         // Nodes that have just been sent the old list may be sent the new one at once.
         self.informed.clear();
@@ -135,7 +135,7 @@ impl Membership {
         // A node that has neither a committed list nor a promise has nothing to remember.
         if self.latest_version() != ListVersion::default() {
             self.storage.invalidate();
-            self.store(now, leases, out);
+            self.store_if_due(now, leases, out);
         }
     }
 
@@ -148,7 +148,8 @@ impl Membership {
         }
 
         // A node of a pair may have been serving alone, beside the nodes that have removed it.
-        let start_over = self.is_pair || self.is_other_generation(&list);
+        let quorum_was_forced = self.is_other_generation(&list);
+        let start_over = self.is_pair || quorum_was_forced;
 
         // This node's number may belong to another node by now.
         let me = leases.me;
@@ -162,6 +163,6 @@ impl Membership {
         } else {
             leases.continue_with_voters(now, voters);
         }
-        self.constrain(now, leases);
+        self.configure_leases(now, leases);
     }
 }

@@ -17,16 +17,12 @@
 //! Whatever no rule allows is refused, and may need a forced quorum. `docs/development/lease-protocol.md` has the whole
 //! argument, and its limits.
 //!
-//! This file only decides. `membership.rs` calls `adoption` for each list that arrives with `is_committed: true`. That flag only
-//! means that the list is no proposal: a blank node sends its uncommitted list with it too, so the rules ask
-//! `NodeList::is_committed`. Each poll calls `list_of_changed_file`, unless this node leads with a lease. Both results go to
-//! `activate`. The rules read this state of `membership.rs` and `heartbeats.rs`:
+//! This file only decides, and changes no state. `adoption` is asked about each list that another node uses and has sent, which
+//! is uncommitted if that node is blank. Each poll asks `list_of_edited_configuration`, unless this node leads with a lease.
 //!
-//! - `list` is the list in use, and `name` its digest. `latest()` is the same list, unless this node has been removed: then
-//!   it is the list that omits this node.
-//! - `configured` are the nodes of this node's configuration, and `promised` is the latest version that it has accepted.
-//! - `is_known` is true for a listed or configured host. `running_peers` are the recent heartbeats of such hosts, and
-//!   `peer_or_stranger` finds that of any host.
+//! `list` is the list in use, and `name` its digest. `latest_list()` is the same list, except on a removed node, where it is
+//! the list that omits the node. `configured` are the nodes of the configuration, and `promised` is the latest accepted
+//! version.
 //!
 //! A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 
@@ -59,12 +55,14 @@ impl Membership {
         leases: &Leases,
     ) -> Option<Adoption> {
         if self.is_own_cluster(list, leases) {
-            return self.update(from, list);
+            return self.update_rule(from, list);
         }
 
-        let follows_or_is_twin = self.is_offered(from, list)
-            && (self.follows(now, from, list, leases) || self.is_twin(now, list, leases));
-        if !follows_or_is_twin && !self.is_twin_pair(now, from, list, leases) {
+        let is_offered = self.is_offered(from, list);
+        let adopts = (is_offered && self.may_follow(now, from, list, leases))
+            || (is_offered && self.is_twin(now, list, leases))
+            || self.is_twin_pair(now, from, list, leases);
+        if !adopts {
             return None;
         }
 
@@ -94,16 +92,16 @@ impl Membership {
         }
     }
 
-    /// *Update*: a known node has sent a later list of this node's cluster, or the whole of this node's cut list.
-    fn update(&self, from: IpAddr, list: &NodeList) -> Option<Adoption> {
-        if !self.is_known(from) {
+    /// *Update*: a listed or configured node has sent a later list of this node's cluster, or the whole of this node's cut list.
+    fn update_rule(&self, from: IpAddr, list: &NodeList) -> Option<Adoption> {
+        if !self.is_listed_or_configured(from) {
             return None;
         }
         // A truncated list (`older_lists.rs`) has the same version as the whole one, so this precedes the next check.
-        if self.is_cut_from(list) {
+        if self.own_list_is_cut_from(list) {
             return Some(Adoption::Restart);
         }
-        if list.version <= self.latest().version {
+        if list.version <= self.latest_list().version {
             return None;
         }
 
@@ -120,17 +118,17 @@ impl Membership {
     fn is_offered(&self, from: IpAddr, list: &NodeList) -> bool {
         // When all nodes are replaced at once, the configuration of a new one names none of the senders. Then it
         // suffices that the list is changing to the configured nodes.
-        let is_wanted = self.configured.contains(&from) || self.is_awaited(list);
+        let is_wanted = self.configured.contains(&from) || self.is_blank_and_configured_as(list);
         is_wanted && list.find(self.me).is_some() && list.name() != self.name
     }
 
     /// Whether this node is blank, and the staying nodes of `list` are the configured ones.
-    fn is_awaited(&self, list: &NodeList) -> bool {
+    fn is_blank_and_configured_as(&self, list: &NodeList) -> bool {
         self.is_blank() && list.has_staying_nodes(&self.configured)
     }
 
     /// *Follow*: the sender is active under `list`, and this node's cluster is not active, or is younger.
-    fn follows(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
+    fn may_follow(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
         // The planted bug confines this rule to blank nodes.
         if !self.is_blank() && leases.plants.has(Plant::StuckListsWait) {
             return false;
@@ -147,7 +145,7 @@ impl Membership {
         }
 
         // Only a blank node follows a list that is not committed yet, and only if it is configured with those nodes.
-        if !list.is_committed() && !self.is_awaited(list) {
+        if !list.is_committed() && !self.is_blank_and_configured_as(list) {
             return false;
         }
         !self.is_own_list_active(now, leases) || is_older(list, &self.list)
@@ -155,11 +153,11 @@ impl Membership {
 
     /// *Twin*: this node's cluster is not active, the other is older, and the voters of both are the configured nodes.
     fn is_twin(&self, now: Instant, list: &NodeList, leases: &Leases) -> bool {
-        self.trusts_file(leases)
+        self.may_rely_on_configuration(leases)
             && !self.is_own_list_active(now, leases)
             && is_older(list, &self.list)
             && list.has_voters(&self.configured)
-            && self.latest().has_voters(&self.configured)
+            && self.latest_list().has_voters(&self.configured)
     }
 
     /// *Twin*, for a pair that was founded twice. Each node is a quorum whatever its configuration says, so that does
@@ -167,14 +165,14 @@ impl Membership {
     fn is_twin_pair(&self, now: Instant, from: IpAddr, list: &NodeList, leases: &Leases) -> bool {
         let partners = [self.me, from];
         is_committed_pair(list, &partners)
-            && is_committed_pair(self.latest(), &partners)
+            && is_committed_pair(self.latest_list(), &partners)
             && !self.is_own_list_active(now, leases)
             && is_older(list, &self.list)
     }
 
     /// *Found*: the voters of a blank node are its configured nodes. Returns their list if the configuration file has
     /// changed, and this node has to switch.
-    pub(super) fn list_of_changed_file(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
+    pub(super) fn list_of_edited_configuration(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
         // An active node may be serving, so it first commits its list, and then changes that like any other.
         let switches = self.is_blank()
             && !self.list.has_staying_nodes(&self.configured)
@@ -185,7 +183,7 @@ impl Membership {
 
     /// Whether *twin* may rely on the configuration file. `new-cluster = false` forbids that, as it forbids
     /// [founding](super::founding).
-    fn trusts_file(&self, leases: &Leases) -> bool {
+    fn may_rely_on_configuration(&self, leases: &Leases) -> bool {
         self.new_cluster != Some(false) || leases.plants.has(Plant::JoiningNodeFounds)
     }
 

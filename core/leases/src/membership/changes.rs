@@ -12,16 +12,9 @@
 //!
 //! A *pair* is two voters of which either is a quorum. [`two_nodes`](super::two_nodes) has its additional rules.
 //!
-//! `Membership::poll` calls `poll_list_changes` while this node leads and has a lease. This file relies on:
-//!
-//! - `membership.rs`: `list` is the committed list, and `configured` the nodes that it should have. `accept` and `acknowledge`
-//!   are a follower's steps, which the leader takes too. `receive` records the acknowledgements of the others.
-//! - `heartbeats.rs`: `peer` and `digest_of` give a node's last heartbeat and the digest of its configuration, or `None` if the
-//!   node is down. A node `disagrees` if it runs with another digest than this node.
-//! - `two_nodes.rs`: `has_yet_to_begin_pair` means that only two voters are left and configured, but the two-node rule has
-//!   not begun. `is_pair_under_older_format` means that the rule applies, but the list's format could not state it.
-//! - `Leases`: `voters_are_settled` ends the wait of rule 2. `is_expired` and `is_drained` are the leader's knowledge that a
-//!   node's lease has expired, and that it has no address.
+//! `Membership::poll` calls `poll_list_changes` while this node leads and has a lease. The state of this file is `proposal`, the
+//! list that awaits acknowledgements. `list` is the committed list, and `configured` the nodes that it should have.
+//! A node is *blank* until it has a committed list, and a list's *identity* tells its cluster from others.
 //!
 //! A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false.
 
@@ -32,8 +25,8 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 
+use super::Membership;
 use super::adoption::Adoption;
-use super::{MISMATCH_GRACE, Membership, nodes_digest};
 use crate::message::{Message, Term};
 use crate::node_list::{ListVersion, NODES_MAX, NodeList};
 use crate::{Effect, Leases, Member, Plant};
@@ -96,34 +89,34 @@ impl Membership {
             return;
         }
 
-        let wanted = match self.next_step(now, leases) {
-            NextStep::Propose(list) => Some(list),
+        // Dropping a proposal is safe, because only its proposer could commit it.
+        match self.next_step(now, leases) {
+            NextStep::Propose(wanted) => self.pursue(now, wanted, leases, out),
             NextStep::HandOver => {
                 leases.transfer_leadership_among(now, |member| self.is_staying_voter(*member), out);
-                None
+                self.proposal = None;
             }
-            NextStep::Wait => None,
-        };
-        let Some(wanted) = wanted else {
-            // Dropping a proposal is safe, because only its proposer could commit it.
-            self.proposal = None;
-            return;
-        };
+            NextStep::Wait => self.proposal = None,
+        }
+    }
 
+    /// Proposes `wanted` unless it is the proposal already, and then commits or repeats it.
+    fn pursue(&mut self, now: Instant, wanted: NodeList, leases: &mut Leases, out: &mut Vec<Effect>) {
         let term = leases.term();
         let is_proposed = self.proposal.as_ref().is_some_and(|proposal| proposal.proposes(&wanted, term));
         if !is_proposed {
             self.propose(now, wanted, leases, out);
         }
         // The leader's own acknowledgement is retried in each round, because its write or its silence may not have ended.
-        self.acknowledge(now, leases, out);
+        self.acknowledge_if_ready(now, leases, out);
         self.drive_proposal(now, leases, out);
     }
 
     /// Decides what this node does next about the list.
     fn next_step(&self, now: Instant, leases: &Leases) -> NextStep {
         // Rule 2. The list that begins a pair changes no voter, so it need not wait for earlier leases.
-        if !leases.voters_are_settled(now) && !self.has_yet_to_begin_pair() {
+        let earlier_leases_have_expired = leases.voters_are_settled(now);
+        if !earlier_leases_have_expired && !self.has_yet_to_begin_pair() {
             return NextStep::Wait;
         }
 
@@ -137,7 +130,7 @@ impl Membership {
         }
     }
 
-    /// The next step towards the configured nodes. The caller sets the two-node rule of a proposed list.
+    /// The next step towards the configured nodes. `next_step` sets the two-node rule of a proposed list.
     fn next_step_for_nodes(&self, now: Instant, leases: &Leases) -> NextStep {
         // Before anything changes, the present nodes commit their first list, or what an older format did not store.
         if self.is_blank() || self.list.identity.is_none() || self.is_pair_under_older_format() {
@@ -146,15 +139,16 @@ impl Membership {
         if !self.all_configured_agree(now) {
             return NextStep::Wait;
         }
-        if !self.list.has_staying_nodes(&self.configured) {
+        let nodes_are_marked = self.list.has_staying_nodes(&self.configured);
+        if !nodes_are_marked {
             return self.list_with_marked_nodes(now, leases).map_or(NextStep::Wait, NextStep::Propose);
         }
         if self.has_yet_to_begin_pair() {
-            // The nodes stay as they are, and the caller adds the two-node rule.
+            // Only two voters are left. They stay as they are, and `next_step` adds the two-node rule.
             return NextStep::Propose(self.list.clone());
         }
 
-        let Some(changed) = self.change_one_vote(now, leases) else {
+        let Some(changed) = self.list_with_one_vote_changed(now, leases) else {
             return if self.is_last_to_leave() { NextStep::HandOver } else { NextStep::Wait };
         };
 
@@ -186,7 +180,7 @@ impl Membership {
     }
 
     /// The committed list with one node promoted or removed, such that it can be committed now.
-    fn change_one_vote(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
+    fn list_with_one_vote_changed(&self, now: Instant, leases: &Leases) -> Option<NodeList> {
         for member in self.nodes_to_change(now, leases) {
             let mut list = self.list.clone();
             if self.list.get(member).is_some_and(|entry| entry.stays) {
@@ -196,7 +190,7 @@ impl Membership {
             }
 
             // The planted bug also proposes a list whose voters are down.
-            let can_commit = self.has_both_majorities(&list, leases, |node| self.can_store(now, node));
+            let can_commit = self.has_both_majorities(&list, leases, |node| self.can_acknowledge(now, node));
             if can_commit || leases.plants.has(Plant::ProposalCountsAtAStart) {
                 return Some(list);
             }
@@ -215,7 +209,7 @@ impl Membership {
             }
         }
         for (member, entry) in self.list.joining() {
-            if self.can_store(now, entry.address) {
+            if self.can_acknowledge(now, entry.address) {
                 members.push(member);
             }
         }
@@ -233,14 +227,16 @@ impl Membership {
         // A voter is removed only when it can hold no address: its lease has expired, or it has released them all.
         for (member, entry) in self.list.leaving() {
             let is_other = entry.address != self.me;
-            if is_other && self.peer(now, entry.address).is_none() && leases.is_expired(member) {
+            let is_down = self.peer(now, entry.address).is_none();
+            if is_other && is_down && leases.is_expired(member) {
                 members.push(member);
             }
         }
         for (member, entry) in self.list.leaving() {
             let is_other = entry.address != self.me;
-            // `retained` are the nodes that the caller does not want removed yet.
-            if is_other && leases.is_drained(member) && !self.retained.contains(&entry.address) {
+            // `retained` are the nodes that the cluster machine does not want removed yet.
+            let has_released_all = leases.is_drained(member);
+            if is_other && has_released_all && !self.retained.contains(&entry.address) {
                 members.push(member);
             }
         }
@@ -304,7 +300,7 @@ impl Membership {
 
         let awaits_slow_voter = self
             .yet_to_acknowledge(proposal)
-            .any(|node| self.list.is_voter(node) && self.can_store(now, node));
+            .any(|node| self.list.is_voter(node) && self.can_acknowledge(now, node));
         !awaits_slow_voter || now.since(proposal.since) >= SLOW_DISK_WAIT
     }
 
@@ -324,7 +320,7 @@ impl Membership {
             self.send_list(partner, out);
         }
         // If this commit has left two voters, the list that begins their pair should follow without waiting for a poll.
-        self.hasten_pair();
+        self.poll_early_if_pair_begins();
     }
 
     /// Whether the nodes for which `counts` is true are a quorum of both the committed voters and those of `next`.
@@ -347,82 +343,10 @@ impl Membership {
     }
 
     /// Whether a node can acknowledge a proposal: it runs, uses the committed list and has a working disk.
-    fn can_store(&self, now: Instant, node: IpAddr) -> bool {
+    fn can_acknowledge(&self, now: Instant, node: IpAddr) -> bool {
         if node == self.me {
             return !self.storage.has_failed();
         }
         self.peer_with_same_list(now, node).is_some_and(|peer| !peer.advertisement.storage_failed)
-    }
-
-    /// Whether a majority of the committed voters has this node's configuration. In a pair one suffices if the other is
-    /// down.
-    pub(super) fn majority_agrees(&self, now: Instant) -> bool {
-        if self.majority_has(now, self.configured_digest) {
-            return true;
-        }
-        self.is_pair && self.list.voter_addresses().any(|voter| self.digest_of(now, voter).is_none())
-    }
-
-    /// Whether a majority of the committed voters runs with the configuration that has this digest.
-    fn majority_has(&self, now: Instant, digest: u32) -> bool {
-        let voters = self.list.voter_addresses().filter(|voter| self.digest_of(now, *voter) == Some(digest));
-        voters.count() >= self.list.majority()
-    }
-
-    /// Whether every running node that the configuration names has the same configuration.
-    fn all_configured_agree(&self, now: Instant) -> bool {
-        !self.configured.iter().any(|node| self.disagrees(now, *node))
-    }
-
-    /// Whether a listed node runs with the configuration that has this digest.
-    fn has_configuration(&self, now: Instant, member: Member, digest: u32) -> bool {
-        self.list.get(member).is_some_and(|entry| self.digest_of(now, entry.address) == Some(digest))
-    }
-
-    /// Tracks for how long another configuration has prevailed, and returns its digest once the grace period is over.
-    fn poll_outvoted(&mut self, now: Instant) -> Option<u32> {
-        let Some(digest) = self.prevailing_configuration(now) else {
-            self.outvoted_since = None;
-            return None;
-        };
-
-        let since = *self.outvoted_since.get_or_insert(now);
-        (now.since(since) >= MISMATCH_GRACE).then_some(digest)
-    }
-
-    /// The digest of another configuration that the cluster should follow instead of this node's, if there is one.
-    fn prevailing_configuration(&self, now: Instant) -> Option<u32> {
-        // The usual case: all running nodes have this node's configuration.
-        if !self.peers.values().any(|peer| self.is_other_configuration(peer.advertisement.configured_digest))
-        {
-            return None;
-        }
-
-        // A leader that can go on does so. Otherwise it and a majority of leaving nodes would take turns for ever.
-        let can_go_on = self.all_configured_agree(now)
-            && (self.list.has_staying_nodes(&self.configured) || self.majority_agrees(now));
-        if can_go_on {
-            return None;
-        }
-
-        // A configuration prevails if a majority of the voters has it.
-        let mut digests = self.list.voter_addresses().filter_map(|voter| self.digest_of(now, voter));
-        if let Some(digest) = digests.find(|digest| self.majority_has(now, *digest))
-            && self.is_other_configuration(digest)
-        {
-            return Some(digest);
-        }
-
-        // It also prevails if the committed list is on its way there, and all staying nodes that run have it.
-        let staying: Vec<IpAddr> = self.list.staying_addresses().collect();
-        let target = nodes_digest(&staying);
-        let is_shared =
-            staying.iter().filter_map(|node| self.digest_of(now, *node)).all(|digest| digest == target);
-        (is_shared && self.is_other_configuration(target)).then_some(target)
-    }
-
-    /// Whether a digest is that of another configuration than this node's. A heartbeat without a digest has 0.
-    const fn is_other_configuration(&self, digest: u32) -> bool {
-        digest != 0 && digest != self.configured_digest
     }
 }

@@ -5,8 +5,8 @@
 //! everything, and is promoted like a new node. Only a majority of them that reaches no survivor can still serve.
 //! That would be split brain, which the protocol cannot rule out here: the operator vouches that they are down.
 //!
-//! Step 1 is in `core/cluster/src/commands/force_quorum.rs`, and uses `force_refusal`. Step 2 is `force`. Step 3 is in
-//! `activation.rs` and `rivals.rs`, and step 4 in `membership.rs` and `changes.rs`.
+//! The command (`core/cluster/src/commands/force_quorum.rs`) does step 1 with the help of `force_refusal`, and then calls `force`
+//! for step 2. Steps 3 and 4 are the ordinary handling of a later list.
 //!
 //! 1. The node waits a second, or a grant if that is longer. It refuses if it receives heartbeats from a majority or a
 //!    lease holder. Then it sends three ARP or neighbour discovery probes for each address, and refuses if any is
@@ -20,9 +20,8 @@
 //! 4. A lost node that returns receives the list in reply to its first heartbeat, long before its start-up silence
 //!    ends. The leader promotes it like a new node.
 //!
-//! From `membership.rs`, this file uses `list`, the list in use, and `latest()`, which differs only on a removed node: there it
-//! is the list that omits the node. A *blank* node has no committed list. `running_peers` and `peer_with_same_list`
-//! (`heartbeats.rs`) give the recent heartbeats of other nodes.
+//! `list` is the list in use. `latest_list()` differs from it only on a removed node, where it is the list that omits the node.
+//! A *blank* node has no committed list. A *term* is one leader's period in office, and lists are ordered by it.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -37,6 +36,10 @@ use crate::{Effect, Leases, Member, Plant};
 
 /// The latest time of day that counts, in 2097. A clock that is further ahead leaves room for later generations.
 const SECONDS_MAX: u64 = 0xf000_0000;
+/// Where the time of day begins in a term's number. The forcing node's number lies between this and [`GENERATION_SHIFT`].
+const SECONDS_SHIFT: u32 = 32;
+/// How many node numbers fit there.
+const NODE_NUMBERS: u32 = 1 << (SECONDS_SHIFT - GENERATION_SHIFT);
 
 /// Why a quorum is not to be forced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,7 +63,7 @@ impl Membership {
             }
             // A removed node receives no heartbeats, so it relies on the `ServedElsewhere` answers of the voters that have
             // removed it. `Membership::receive` records those.
-            let mut removers = self.latest().voter_addresses();
+            let mut removers = self.latest_list().voter_addresses();
             if let Some(remover) = removers.find(|voter| self.is_active_elsewhere(now, *voter)) {
                 return Some(Refusal::ServedElsewhere(Some(remover)));
             }
@@ -91,8 +94,9 @@ impl Membership {
     /// silence begins again, and outlasts any lease of the earlier list. The list need not be stored to be used.
     pub fn force(&mut self, now: Instant, unix_seconds: u64, leases: &mut Leases, out: &mut Vec<Effect>) {
         // If this node has been removed, it first adds itself again.
-        let mut list = self.latest().clone();
+        let mut list = self.latest_list().clone();
         let me = list.admit(self.me);
+        // The entries that pass keep or get a vote, and all others lose theirs.
         list.force(|entry| entry.address == self.me || (entry.votes && self.will_follow(now, entry.address)));
 
         let latest_term = list.version.term.max(self.promised.term).max(leases.term());
@@ -142,11 +146,11 @@ impl Membership {
 fn first_term(latest_term: u64, unix_seconds: u64, node: Member) -> u64 {
     // The upper half is the time of day, so that the latest force prevails even over one that this node has never
     // learnt of. If the clock is behind, the upper half still grows by one.
-    let seconds = unix_seconds.min(SECONDS_MAX).max((latest_term >> 32) + 1);
+    let seconds = unix_seconds.min(SECONDS_MAX).max((latest_term >> SECONDS_SHIFT) + 1);
 
-    // The node's number tells apart two forces in the same second. It has the eight bits from 24 to 31.
-    let node_bits = u64::from(node.0 % 256) << GENERATION_SHIFT;
-    seconds.saturating_mul(1 << 32) | node_bits
+    // The node's number tells apart two forces in the same second.
+    let node_bits = u64::from(node.0 % NODE_NUMBERS) << GENERATION_SHIFT;
+    seconds.saturating_mul(1 << SECONDS_SHIFT) | node_bits
 }
 
 #[cfg(test)]

@@ -8,8 +8,9 @@
 //!
 //! The option `new-cluster` overrides this in either direction: see [`Membership::set_new_cluster`].
 //!
-//! `membership.rs` calls `poll_founding` in each poll, and makes the leases abstain unless `votes_while_blank`. The cluster
-//! machine sets the options, and reports the missing founders to the operator. This file reads these parts of `Membership`:
+//! The state is `Founding` and `new_cluster`. Each poll calls `poll_founding`, and makes the leases abstain unless
+//! `votes_while_blank`. The cluster machine sets the options, and reports the missing founders to the operator.
+//! This file reads these parts of `Membership`:
 //!
 //! - `list` has the configured nodes while this node is blank, and `name` is its digest.
 //! - `peer` is a node's recent heartbeat (`heartbeats.rs`), which has only the name of its list. `received` has the whole
@@ -109,8 +110,9 @@ impl Membership {
         // This node could accept a proposal only while it was permitted to found. Its promise is stored, so a restart
         // does not interrupt the founding.
         let has_begun = self.promised != ListVersion::default();
+        let is_quorum_alone = self.list.voters().count() < 3;
 
-        self.list.voters().count() < 3
+        is_quorum_alone
             || self.founding.has_heard_all
             || self.list.has_voters(&self.founding.founders)
             || has_begun

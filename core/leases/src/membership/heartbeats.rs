@@ -5,8 +5,9 @@
 //! heartbeat is older than [`PEER_TIMEOUT`]. That says nothing about its lease, which only the leases can declare expired.
 //!
 //! `Membership::receive` records each heartbeat, and `Membership::poll` drops the old ones. The other modules of the membership
-//! use the queries. The records are two maps in `membership.rs`: `peers` for hosts that are listed or configured (`is_known`),
-//! and `strangers` for all others. A list's *name* is its digest, and `self.name` is that of this node's list.
+//! use the queries. The records are two maps in `membership.rs`: `peers` for hosts that are listed or configured
+//! (`is_listed_or_configured`), and `strangers` for all others. A list's *name* is its digest, and `self.name` is that of
+//! this node's list.
 
 use core::net::IpAddr;
 
@@ -36,7 +37,8 @@ pub(super) struct Peer {
     pub(super) advertisement: Advertisement,
 }
 
-/// Orders the heartbeats of one host: first by incarnation, then by number.
+/// Orders the heartbeats of one host: first by incarnation, which grows when the host restarts or gives up its lease,
+/// and then by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Sequence {
@@ -65,7 +67,7 @@ impl Membership {
             if !revives_sender {
                 *recorded = peer;
             }
-        } else if self.is_known(from) {
+        } else if self.is_listed_or_configured(from) {
             self.peers.insert(from, peer);
         } else {
             // No list limits the number of strangers, so this node does. It drops the one with the lowest address.
@@ -108,7 +110,7 @@ impl Membership {
     }
 
     /// The digest of a node's configuration, this node's too; `None` if the node is down.
-    pub(super) fn digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
+    pub(super) fn configured_digest_of(&self, now: Instant, node: IpAddr) -> Option<u32> {
         if node == self.me {
             return Some(self.configured_digest);
         }
@@ -116,7 +118,7 @@ impl Membership {
     }
 
     /// Whether a node runs with a configuration that names other nodes than this node's does.
-    pub(super) fn disagrees(&self, now: Instant, node: IpAddr) -> bool {
-        self.digest_of(now, node).is_some_and(|digest| digest != self.configured_digest)
+    pub(super) fn runs_other_configuration(&self, now: Instant, node: IpAddr) -> bool {
+        self.configured_digest_of(now, node).is_some_and(|digest| digest != self.configured_digest)
     }
 }

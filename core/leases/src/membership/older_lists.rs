@@ -7,15 +7,8 @@
 //! lacks. Then either the cluster is growing, or the file was cut, and only other nodes can tell. A node in doubt adopts
 //! the whole list if one sends it. Until it knows, it does not serve on its own vote alone.
 //!
-//! The flag `is_in_doubt` is a field of `Membership`. Other files use this one as follows:
-//!
-//! - `Membership::new` calls `resume_older_list`, which may set the flag.
-//! - `Membership::poll` calls `poll_doubt`, which may clear it. So does any switch to another list (`activation.rs`).
-//! - `awaits_contact` (`two_nodes.rs`) keeps the node from taking a lease while `doubts_own_quorum`.
-//! - `adoption.rs` recognises the whole list by `is_cut_from`.
-//!
-//! `name` is the digest of this node's `list`. `received` has the lists that other nodes have sent and that were not adopted;
-//! `other_lists.rs` asks the unlisted nodes for them.
+//! The state is the flag `is_in_doubt`. `resume_older_list` may set it at the start. Each poll calls `poll_doubt`, which may
+//! clear it, and any switch to another list clears it too. While `doubts_own_quorum` is true, the node takes no lease.
 
 use core::net::IpAddr;
 
@@ -27,7 +20,7 @@ use crate::node_list::NodeList;
 impl Membership {
     /// Decides whether the list without a checksum, with which this node starts, is in doubt.
     pub(super) fn resume_older_list(&mut self) {
-        // The identity has the name of a cluster's first list, which serves as a checksum for that list.
+        // A cluster's identity has the digest of its first list, which serves as a checksum. `self.name` is this list's digest.
         let is_whole_first_list = self.list.identity.is_some_and(|identity| identity.first_list == self.name);
         let lacks_configured_node = self.unlisted_nodes().next().is_some();
 
@@ -45,7 +38,8 @@ impl Membership {
         }
 
         let is_confirmed = self.configured.iter().any(|node| self.peer_with_same_list(now, *node).is_some());
-        let all_have_answered = self.unlisted_nodes().all(|node| self.received.contains_key(&node));
+        // The unlisted nodes get no heartbeats from this one, so `other_lists.rs` asks them for their lists.
+        let all_have_answered = self.unlisted_nodes().all(|node| self.has_refused_list_of(node));
         if is_confirmed || all_have_answered {
             self.trust_stored_list();
         }
@@ -65,7 +59,7 @@ impl Membership {
     }
 
     /// Whether this node's list is what is left of `whole` after a cut: the same version, with only its first nodes.
-    pub(super) fn is_cut_from(&self, whole: &NodeList) -> bool {
+    pub(super) fn own_list_is_cut_from(&self, whole: &NodeList) -> bool {
         let own_length = self.list.iter().count();
         self.is_in_doubt
             && whole.version == self.list.version

@@ -5,16 +5,12 @@
 //! [adopt](super::adoption) one. It remembers those that it refuses, because an operator needs to see them before
 //! forcing a quorum.
 //!
-//! `Membership::poll` calls `ask_for_lists`, and `Membership::receive` calls `handle_refused_list`. The status report uses
-//! `known_lists`. This file relies on these parts of `membership.rs`:
+//! The state is `received`, the refused lists, and `active_elsewhere`, when each node last answered that it is active under
+//! another list. `receiving.rs` fills the latter, and the polls prune both with `ask_for_lists`. An entry in `received` tells
+//! the other modules that a node has answered with no list to adopt, so it must be made only after that check.
 //!
-//! - `received` is filled here. `active_elsewhere` is filled by `Membership::receive`, from the `ServedElsewhere` answers of
-//!   other nodes. Both are pruned here.
-//! - `list` is the list in use, and `name` its digest. On a removed node, `removed_by` and `latest()` are the list that omits
-//!   it. On any other, `latest()` is `list`.
-//! - `send_list` sends `latest()`, at most once per poll and host. `inform` does the same, but skips unrelated hosts.
-//!
-//! A node is *active* while it has a lease and its start-up silence is over.
+//! `list` is the list in use, and `name` its digest. On a removed node, `removed_by` and `latest_list()` are the list that
+//! omits it. A node is *active* while it has a lease and its start-up silence is over.
 
 use alloc::vec::Vec;
 use core::iter;
@@ -56,7 +52,7 @@ impl Membership {
         now: Instant,
         leases: &Leases,
     ) -> impl Iterator<Item = KnownList<'m>> + use<'m> {
-        let own = KnownList { node: self.me, list: self.latest(), is_active: leases.is_active(now) };
+        let own = KnownList { node: self.me, list: self.latest_list(), is_active: leases.is_active(now) };
         let others = self.configured.iter().filter(|node| **node != self.me).filter_map(move |&node| {
             let list = self.list_of(now, node)?;
             let is_active = self.is_peer_active(now, node) || self.is_active_elsewhere(now, node);
@@ -71,6 +67,11 @@ impl Membership {
             return Some(&self.list);
         }
         self.received.get(&node).map(|received| &received.list)
+    }
+
+    /// Whether a configured node has lately sent its list, and this node has not adopted it.
+    pub(super) fn has_refused_list_of(&self, node: IpAddr) -> bool {
+        self.received.contains_key(&node)
     }
 
     /// Whether a node has lately answered this one that it is active under another list.
@@ -120,7 +121,7 @@ impl Membership {
             self.received.insert(from, ReceivedList { list: list.clone(), received_at: now });
         }
         if list.name() != self.name {
-            self.inform(from, out);
+            self.send_list_if_related(from, out);
         }
 
         // A removed node receives no heartbeats, and must not conclude from that that the quorum is lost.

@@ -10,9 +10,10 @@
 //! `Membership::receive` calls `answer_rival` for a heartbeat under another list that does not show this node's cluster. The
 //! cluster machine calls `prevails_over` (`node/receiving.rs`), and passes the result to `handle_foreign`.
 //!
-//! A heartbeat has only the *name* of its sender's list, a digest, and `founded`: when its cluster was founded, or 0 if it has
-//! no identity. `self.name` and `self.founded()` are this node's. The *generation* of a list grows with each forced quorum.
-//! `peer_or_stranger` and `peer_with_same_list` (`heartbeats.rs`) return a host's recent heartbeat.
+//! A heartbeat has only the *name* of its sender's list, a digest, and `founded`: when its cluster was founded, or
+//! `NO_IDENTITY`. `self.name` and `self.founded()` are this node's. The *generation* of a list grows with each forced quorum.
+//!
+//! This file changes no state. Both sides must rank two clusters alike, or else both could keep an address.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -20,8 +21,8 @@ use core::net::IpAddr;
 
 use standin_base::time::Instant;
 
-use super::Membership;
 use super::heartbeats::Peer;
+use super::{Membership, NO_IDENTITY};
 use crate::message::{Message, Report};
 use crate::{Effect, Leases};
 
@@ -36,9 +37,8 @@ struct Precedence {
 }
 
 impl Precedence {
-    /// `founded` is 0 for a cluster without an identity.
     const fn new(founded: u64, list_name: u64) -> Self {
-        Self { has_identity: founded != 0, founded: Reverse(founded), list_name }
+        Self { has_identity: founded != NO_IDENTITY, founded: Reverse(founded), list_name }
     }
 }
 
@@ -72,14 +72,16 @@ impl Membership {
         leases: &Leases,
         out: &mut Vec<Effect>,
     ) {
-        let is_in_cluster = self.founded() != 0 && !self.is_removed();
+        let is_in_cluster = self.founded() != NO_IDENTITY && !self.is_removed();
         let is_rival = sender.advertisement.founded != self.founded() && self.list.find(from).is_none();
         if !is_in_cluster || !is_rival {
             return;
         }
 
         // The leases handle a conflict over this node's own addresses. This one is over those of its peers.
-        if leases.peers.any_holds(now, leases.timing.lease, &report.lists().holds) {
+        let rival_addresses = &report.lists().holds;
+        let heard_within = leases.timing.lease;
+        if leases.peers.any_holds(now, heard_within, rival_addresses) {
             if self.prevails_over(now, from, sender.list_name) {
                 // `Revoked` tells the rival host to give up its lease and its addresses.
                 out.push(Effect::SendToAddress(from, Message::Revoked { incarnation: report.incarnation }));
@@ -89,8 +91,9 @@ impl Membership {
 
         // This cluster serves, or will once its nodes have started. The sender must not found another meanwhile. A node
         // that itself defers to a foreign list cannot claim that.
-        let sender_has_no_cluster = sender.advertisement.founded == 0;
+        let sender_has_no_cluster = !sender.advertisement.has_identity();
         if sender_has_no_cluster && self.hears_own_majority(now) && !leases.defers_to_foreign_list(now) {
+            // This warning keeps the sender from granting and voting for a while.
             out.push(Effect::SendToAddress(from, Message::ServedElsewhere { by_sender: true }));
         }
     }

@@ -6,8 +6,9 @@
 //! The caller does the writing. It gets an `Effect::StoreList`, and reports the result with [`Membership::stored`] or
 //! [`Membership::store_failed`]. Only one write runs at a time, because two could end in either order.
 //!
-//! Whoever changes `Membership::list` or `Membership::promised` calls `invalidate` and then `store`. `Membership::poll` calls
-//! `store` too, which retries a failed write. A write is identified by its list's *name*, a digest.
+//! Whoever changes `Membership::list` or `Membership::promised` calls `invalidate` and then `store_if_due`.
+//! `Membership::poll` calls `store_if_due` too, which retries a failed write. A write is identified by its list's *name*, a
+//! digest.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -60,7 +61,7 @@ impl Storage {
 
 impl Membership {
     /// Starts a write, if one is needed and possible.
-    pub(super) fn store(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
+    pub(super) fn store_if_due(&mut self, now: Instant, leases: &Leases, out: &mut Vec<Effect>) {
         if !self.storage.is_write_due(now) {
             return;
         }
@@ -94,11 +95,11 @@ impl Membership {
         self.storage.writing = None;
         self.storage.failed_at = None;
         // An accepted proposal may have been waiting for this write. If it leads to a pair, the next poll is due at once.
-        self.acknowledge(now, leases, out);
-        self.hasten_pair();
+        self.acknowledge_if_ready(now, leases, out);
+        self.poll_early_if_pair_begins();
 
         // The state may have changed again during the write.
-        self.store(now, leases, out);
+        self.store_if_due(now, leases, out);
     }
 
     /// Reports that an `Effect::StoreList` has failed. This node acknowledges no proposal until a retry has succeeded.

@@ -21,32 +21,17 @@
 //! 3. The node that has not committed the list may learn of it when that wait is over. So it keeps its lease only as far as its
 //!    partner has granted it. Until it learns, the majority respects its beacons.
 //!
-//! `may_end_pair`, `allow_for_leases_of_pair` and `lease_limit` are these rules, and each has its argument. The node of rule 3
-//! also withdraws its revocation of the partner (`reinstate_partner`). If it was serving alone, it starts over instead
-//! (`was_left_behind`).
+//! `changes.rs` asks this file which list to propose and when to commit it (rule 1). `activation.rs` applies rules 2 and 3 while
+//! it switches lists, when `self.list` is still the old list and `next` the new one.
 //!
-//! # Five ways to ask about a pair
+//! # Terms
 //!
 //! - `self.is_pair`: this node is one of the two voters, and follows the rule now. This decides its quorum.
-//! - `list.is_pair()`: the list is a pair's, whoever reads it. It is also true on a new node that has no vote yet. A list of
-//!   format 1 or 2 does not state the rule, so this guesses, and `self.is_pair` also follows the configuration.
-//! - `leases.partner()`: the other voter. `Membership::constrain` passes `self.is_pair` to the leases, and a daemon with
-//!   `standin.toml` always requires admission (`admission.rs`), so there this is `Some` while `self.is_pair`.
-//! - `has_yet_to_begin_pair`: only two voters are left and configured, but `self.is_pair` is still false. The next list
-//!   begins the rule.
-//! - `is_pair_under_older_format`: `self.is_pair` is true, but the list does not state the rule. The next list only
-//!   records it.
-//!
-//! # Context
-//!
-//! `changes.rs` asks this file which list to propose and when to commit it. `activation.rs` applies rules 2 and 3 while it
-//! switches lists, when `self.list` is still the old list and `next` the new one. `Membership::poll` calls `poll_contact`.
-//!
+//! - `list.is_pair()`: the list is a pair's, whoever reads it, so it is also true on a new node that has no vote yet. It guesses
+//!   if the list does not state the rule (`two_node_rule` is `None`), as in file formats 1 and 2.
 //! - A *grant* is a voter's reply to a heartbeat: it will not declare the sender's lease expired for a while. A leader gives a
 //!   node's addresses to others after it has *revoked* that node's *incarnation*, the number that changes when a lease is lost.
 //!   In a majority, that takes a majority whose grants to the node have expired. In a pair, the node's silence suffices.
-//! - `configured` are the nodes of the configuration. `peer` is a node's recent heartbeat, and `received` has the lists of other
-//!   nodes that this one has not adopted.
 //! - *Beacons* are frames on the clients' network that show which addresses a host serves (`core/cluster/src/beacons`).
 //! - A `Plant` is a deliberate bug that the tests must find. In production `plants.has(..)` is always false. Here each one
 //!   switches off the rule in which it appears.
@@ -65,59 +50,6 @@ pub(super) fn follows_two_node_rule(list: &NodeList, me: IpAddr, configured: &[I
     // A list that was stored in format 1 or 2 does not state the rule, and leaves it to the configuration.
     let is_configured_pair = list.two_node_rule.is_none() && list.has_two_voters(configured);
     list.is_voter(me) && (list.is_pair() || is_configured_pair)
-}
-
-// Starting without beacons.
-impl Membership {
-    /// Tells the membership, before the leases start, that this node has no beacons.
-    ///
-    /// If this node has stored a pair, but its configuration names more nodes, those may have ended the pair while it
-    /// was off, and nothing would show that they serve. It then takes no lease until it hears one of them.
-    /// A configuration that only removes or replaces the partner causes no wait.
-    pub const fn require_contact(&mut self) {
-        self.awaits_contact = self.is_pair_configured_to_grow();
-    }
-
-    /// Ends the wait that [`require_contact`](Self::require_contact) has begun, because beacons have been switched on.
-    pub const fn waive_contact(&mut self) {
-        self.awaits_contact = false;
-    }
-
-    /// Whether this node takes no lease until it hears another: after [`require_contact`](Self::require_contact), or
-    /// because its stored list may have been cut.
-    #[must_use]
-    pub fn awaits_contact(&self) -> bool {
-        self.awaits_contact || self.doubts_own_quorum()
-    }
-
-    const fn is_pair_configured_to_grow(&self) -> bool {
-        self.is_pair && self.configured.len() > 2
-    }
-
-    /// Ends the wait for contact if a configured node is heard that knows no later list. Adopting a later list ends the
-    /// wait too, as does a forced quorum.
-    pub(super) fn poll_contact(&mut self, now: Instant) {
-        if !self.awaits_contact {
-            return;
-        }
-
-        let has_contact = self.configured.iter().any(|node| self.knows_no_later_list(now, *node));
-        if has_contact || !self.is_pair_configured_to_grow() {
-            self.awaits_contact = false;
-        }
-    }
-
-    /// Whether another node has shown that it knows no later list than this node's.
-    fn knows_no_later_list(&self, now: Instant, node: IpAddr) -> bool {
-        // This node has seen the other's list, and would have adopted it if it were later.
-        if self.received.contains_key(&node) {
-            return true;
-        }
-
-        // A heartbeat only names a list, so it counts only if that is this node's list, or belongs to no cluster.
-        self.peer(now, node)
-            .is_some_and(|peer| peer.list_name == self.name || peer.advertisement.founded == 0)
-    }
 }
 
 // Beginning a pair.
@@ -150,7 +82,7 @@ impl Membership {
 
     /// Makes a poll due if the pair is about to begin, because until then the loss of either node is an outage. That
     /// includes the time from the acknowledgement of the list of two voters to its commit.
-    pub(super) fn hasten_pair(&mut self) {
+    pub(super) fn poll_early_if_pair_begins(&mut self) {
         let has_accepted_two_voters =
             self.accepted.as_ref().is_some_and(|accepted| accepted.list.has_two_voters(&self.configured));
         if self.has_yet_to_begin_pair() || (!self.is_pair && has_accepted_two_voters) {
@@ -240,7 +172,12 @@ impl Membership {
     ///    while its grant runs. That grant outlasts a lease that counts from the sending of the granted heartbeat.
     ///
     /// The node that commits needs no limit: it stops granting itself leases at the commit, so rule 2 covers its last one.
-    pub(super) fn lease_limit(&self, now: Instant, next: &NodeList, leases: &Leases) -> Option<Instant> {
+    pub(super) fn lease_limit_after_pair(
+        &self,
+        now: Instant,
+        next: &NodeList,
+        leases: &Leases,
+    ) -> Option<Instant> {
         let is_own_commit = self.proposal.as_ref().is_some_and(|proposal| proposal.version() == next.version);
         if !self.adds_voter_to_pair(next)
             || is_own_commit
@@ -264,7 +201,8 @@ impl Membership {
     /// majority this node would reply `Revoked`, and the partner would release all its addresses and end their connections.
     ///
     /// The withdrawal is safe, because no majority has confirmed the revocation, so nothing under the new list rests on it.
-    /// If this node leads, rule 2 has made it forget the expiry too. `activate` calls this whenever `lease_limit` applies.
+    /// If this node leads, rule 2 has made it forget the expiry too. `activate` calls this whenever `lease_limit_after_pair`
+    /// applies.
     pub(super) fn reinstate_partner(&self, leases: &mut Leases) {
         for voter in self.list.voters() {
             // A revocation after a death notice stays, because that incarnation has certainly ended.
@@ -289,8 +227,9 @@ impl Membership {
     /// - The voters stay the same, so nothing has ended the pair.
     /// - This node serves no address, and has none left to remove.
     pub(super) fn was_left_behind(&self, now: Instant, next: &NodeList, leases: &Leases) -> bool {
-        // `apart_at` is when the partner counts as lost. A list's term names the leader that has made it.
-        let is_apart = leases.partner().is_some() && now >= leases.apart_at();
+        let partner_lost_at = leases.apart_at();
+        let is_apart = leases.partner().is_some() && now >= partner_lost_at;
+        // A list's term names the leader that has made it.
         let is_own_list = next.get(next.version.term.leader).is_some_and(|leader| leader.address == self.me);
         if !is_apart || is_own_list || next.has_same_voters(&self.list) {
             return false;
