@@ -21,7 +21,7 @@
 //! # Context
 //!
 //! `Leader::poll` in `leader.rs` calls `track_blocking` for each other voter in each round, and does the handover.
-//! `heartbeat.rs` sends `excluded()` to the voters, and denies the grants. This file uses, from `leader.rs`:
+//! `heartbeat.rs` sends `excluded()` to the voters, and denies the grants. This file owns the leader's `blocked`, and reads:
 //!
 //! - `nodes`: each node's last *report* in this term. Its `incarnation` is `None` once the node is *revoked*, that is,
 //!   once its lease is known to have expired (`is_expired`). `accepted` is the last assignment that it has acknowledged.
@@ -45,7 +45,7 @@ pub(super) enum Advice {
 }
 
 /// How long a node may be reachable only by others before the leader looks for a successor.
-pub(super) const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
+const UNREACHABLE_MAX: Duration = Duration::from_millis(300);
 /// How long a node may block before it is excluded.
 const BLOCKED_MAX: Duration = Duration::from_secs(1);
 /// The minimum length of a node's first exclusion.
@@ -77,7 +77,6 @@ impl Blocked {
 
     fn begin_exclusion(&mut self, now: Instant) {
         let doublings = self.exclusions.min(EXCLUSION_DOUBLINGS_MAX);
-        // The shift doubles the length for each earlier exclusion.
         self.excluded_until = Some(now + FIRST_EXCLUSION.times(1 << doublings));
         self.exclusions += 1;
     }
@@ -113,22 +112,14 @@ impl Leader {
         let now = view.now;
         let is_reachable = view.reaches(voter);
         let is_expired = self.is_expired(voter);
-        let is_blocking = if is_expired {
-            false
-        } else if is_reachable {
-            self.awaits_report_of(voter)
-        } else {
-            // A node of a pair grants itself its lease, which may also outlast the pair. No exclusion would end that lease.
-            !view.is_pair() && !view.grants.may_have_own_lease(now, voter)
-        };
+        let is_blocking = self.is_blocked_by(view, voter);
 
         // An excluded node stays so until it grants again, and its exclusion has done its work or cannot do it (rules 3 and 4).
         let blocked = self.blocked.entry(voter).or_default();
         if let Some(until) = blocked.excluded_until {
             let has_done_its_work = now >= until && (is_expired || view.is_pair());
-            if view.has_granted_recently(voter)
-                && (has_done_its_work || (!is_expired && view.is_needed_for_majority(voter)))
-            {
+            let is_futile = !is_expired && view.is_needed_for_majority(voter);
+            if view.has_granted_recently(voter) && (has_done_its_work || is_futile) {
                 blocked.end_exclusion();
             }
             return Advice::KeepLeading;
@@ -156,11 +147,19 @@ impl Leader {
             blocked.begin_exclusion(now);
         }
 
-        // Rule 1. `lengthened` scales the time up for long leases.
-        if !is_reachable && waited >= view.timing.lengthened(UNREACHABLE_MAX) {
-            Advice::HandOver
+        // Rule 1.
+        if !is_reachable && waited >= view.handover_delay() { Advice::HandOver } else { Advice::KeepLeading }
+    }
+
+    /// Whether the leader is waiting for something from a voter that an exclusion would settle.
+    fn is_blocked_by(&self, view: &View<'_>, voter: Member) -> bool {
+        if self.is_expired(voter) {
+            false
+        } else if view.reaches(voter) {
+            self.awaits_report_of(voter)
         } else {
-            Advice::KeepLeading
+            // A node of a pair grants itself its lease, which may also outlast the pair. No exclusion would end that lease.
+            !view.is_pair() && !view.grants.may_have_own_lease(view.now, voter)
         }
     }
 
@@ -183,6 +182,11 @@ impl View<'_> {
     /// Whether one node is a quorum. A single voter has no others to track, so that means a pair here.
     fn is_pair(&self) -> bool {
         self.pair_timeout().is_some()
+    }
+
+    /// How long the leader waits for an unreachable node before it looks for a successor. It is longer for long leases.
+    pub(super) fn handover_delay(&self) -> Duration {
+        self.timing.lengthened(UNREACHABLE_MAX)
     }
 
     /// How long a node may block before it is excluded.
@@ -213,6 +217,7 @@ impl View<'_> {
 
     /// The best connected lease holder that reaches the `unreachable` node, if it reaches more nodes than the leader does.
     pub(super) fn better_leader(&self, unreachable: Member) -> Option<Member> {
+        // A report's `reaches` is the set of nodes that its sender reaches, as `self.reached` is for the leader.
         let candidates = self.peers.reports().iter().filter(|(member, report)| {
             self.reaches(**member) && report.leased && report.reaches.contains(unreachable)
         });

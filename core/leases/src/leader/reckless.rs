@@ -5,7 +5,7 @@
 //!
 //! # Context
 //!
-//! If `is_planted`, `send_assignments` in `leader.rs` calls `assign_at_random` in place of the real plan. That reads the
+//! If `is_planted`, `assignments.rs` calls `assign_at_random` in place of the real plan. That reads the
 //! leader's `goal` (the node that should hold each address) and each node's `may_hold` (the addresses that it may hold
 //! already). `record_assignment` queues an assignment for a node with a lease, unless it would change nothing. A *permit*
 //! is a majority's reservation of one address for one node: see `admission.rs`.

@@ -4,8 +4,8 @@
 //!
 //! # Context
 //!
-//! `election.rs` calls both methods for a node that leads, and `leader.rs` describes the fields. Clocks and counters only
-//! increase, so no state would repeat without these tools of `../relative.rs`:
+//! `election.rs` calls both methods for a node that leads, and `leader.rs` and `expiry.rs` describe the fields.
+//! Clocks and counters only increase, so no state would repeat without these tools of `../relative.rs`:
 //!
 //! - `Shift::moment` moves a time to a fixed present. It keeps its distance from now, up to a limit in the past.
 //! - `Shift::deadline` does the same, but makes all deadlines that have passed equal.
@@ -13,10 +13,11 @@
 //! - `Renumber` maps a counter to a small one. It preserves zero, the order within each kind of counter (`Count`), and small
 //!   gaps between terms.
 
-use super::{ASSIGNMENT_RESEND, Leader};
+use super::Leader;
+use super::assignments::ASSIGNMENT_RESEND;
+use super::expiry::REVOCATION_REPEATED_FOR;
 use crate::Member;
 use crate::relative::{Count, Renumber, Shift};
-use crate::timing::LONGEST;
 
 impl Leader {
     /// Shifts all times to the fixed present, and drops the entries that are too old to have an effect.
@@ -47,8 +48,7 @@ impl Leader {
             shift.moment(sent_at);
         }
 
-        // The leader no longer repeats revocations that are older than `LONGEST`, the usual limit of a grant.
-        self.revoked.retain(|revocation| shift.is_within(LONGEST, revocation.revoked_at));
+        self.revoked.retain(|revocation| shift.is_within(REVOCATION_REPEATED_FOR, revocation.revoked_at));
         for revocation in &mut self.revoked {
             shift.moment(&mut revocation.revoked_at);
         }

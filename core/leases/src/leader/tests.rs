@@ -10,7 +10,7 @@ use alloc::sync::Arc;
 
 use super::*;
 use crate::grants::{GrantRequest, HeartbeatId};
-use crate::message::Lists;
+use crate::message::{Lists, Message};
 
 /// The leading node.
 const ME: Member = Member(0);
