@@ -19,8 +19,6 @@
 //! - `holdings` (`holdings.rs`): the sets of addresses. One is *assigned* by the leader, then *admitted* by the caller,
 //!   then *served* from when the host is asked to add it. It is *present* until the host has removed it or the fence has
 //!   silenced it.
-//! - `pair` (`pair.rs`): `heartbeat.rs` sets `mutual_at` when a heartbeat shows that the partner hears this node, and
-//!   `holdings.rs` sets `assigned_after` when an assignment adds an address.
 //! - `quarantine` (`quarantine.rs`): the *start-up silence*, in which a node does not grant, vote or confirm an expiry,
 //!   because it has forgotten its earlier grants.
 //! - `mode()` (`voters.rs`): `Pair` if either of two voters is a quorum, `Single` with one voter, and otherwise
@@ -66,7 +64,8 @@ impl Leases {
         !self.is_quarantined(now)
     }
 
-    /// The address lists of a peer's report; `None` if it carries only their digest, and this node does not know them.
+    /// The address lists of a peer's report; `None` if it carries only their hash, the *digest*, and this node does not
+    /// know them.
     #[must_use]
     pub fn lists_of<'a>(&'a self, peer: Member, report: &'a Report) -> Option<&'a Lists> {
         report.lists.as_deref().or_else(|| self.peers.lists_with(peer, report.digest))
@@ -102,11 +101,13 @@ impl Leases {
     /// When the partner counts as lost, unless a heartbeat shows before then that each node hears the other.
     #[must_use]
     pub fn apart_at(&self) -> Instant {
-        let grant_expiry = self.partner().and_then(|partner| self.grants.expiry(partner));
+        let own_grant_expiry = self.partner().and_then(|partner| self.grants.expiry(partner));
+        // `mutual_at` is when a heartbeat last showed that the partner hears this node. After `peer_timeout()` without a
+        // heartbeat, a peer has surely lost its lease.
         let timeout = self.pair.mutual_at.map(|mutual_at| mutual_at + self.peer_timeout());
 
         // Both must have passed, and `None` sorts first. A partner that was never heard is lost from the start.
-        grant_expiry.max(timeout).unwrap_or(Instant::START)
+        own_grant_expiry.max(timeout).unwrap_or(Instant::START)
     }
 
     /// When the start-up silence ends.
@@ -156,13 +157,13 @@ impl Leases {
     }
 
     /// The number of the last heartbeat that did not name all assigned addresses. The partner's consent to them counts only
-    /// if it refers to a later one.
+    /// if it refers to a later one. `holdings.rs` records it whenever an assignment adds an address.
     #[must_use]
     pub const fn assigned_after(&self) -> u64 {
         self.pair.assigned_after
     }
 
-    /// The planted bug, if any.
+    /// The deliberate bug for the tests, if any. A daemon has none.
     #[must_use]
     pub const fn plants(&self) -> Plants {
         self.plants

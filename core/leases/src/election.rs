@@ -16,18 +16,19 @@
 //!
 //! # Context
 //!
-//! `lib.rs` calls `poll_election` with its timers, and `dispatch.rs` passes in the messages. This file uses:
+//! This file owns [`Election`]. `lib.rs` calls `poll_election` with its timers, and `dispatch.rs` passes in the messages. This
+//! file uses:
 //!
 //! - `grants` (`grants.rs`): the grants that this node has given, with each peer's latest *incarnation*, the number that
 //!   a node increases whenever it starts or loses its lease. `is_dead` says that the peer's daemon is known to have died.
 //! - `lease.is_held()`: whether a quorum grants this node's own heartbeats.
 //! - `timing` (`timing.rs`): `shortened` scales a delay down for short leases, `lengthened` up for long ones, and
 //!   `scaled` does both. None changes it with the normal timing, where `VOTE_VALIDITY` is 100 ms.
-//! - `campaign_length` and `campaigns_to_skip` (`backoff.rs`): slow campaigns down under load. They are usually 1 and 0.
 //! - `external.is_active()`: whether CTDB's own mechanism places the addresses, so that there is no leader.
 //! - `partner()` and `apart_at()` (`admission.rs`): the other node of a *pair*, in which either is a quorum, and when it
 //!   counts as lost. `partner()` is `None` in a pair without admission, which uses `peer_timeout()` instead.
-//! - `poll_leader` (`leading.rs`): runs a round of the leader.
+//! - `Report`: a node's description of itself, with its incarnation, its addresses and whether it has a lease.
+//! - `poll_leader` (`leading.rs`): runs a round of the leader, which sends its assignments.
 //!
 //! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
@@ -61,7 +62,7 @@ const LAST_LEADER_WAITS: Duration = Duration::from_millis(250);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Election {
     role: Role,
-    /// The latest term that this node knows.
+    /// The latest term that this node knows. Its number is 0 until there was an election: see `last_leader`.
     term: Term,
     /// Whether that term has no leader, as far as this node knows.
     ///
@@ -134,6 +135,105 @@ impl Round {
     }
 }
 
+impl Election {
+    pub(super) fn new() -> Self {
+        Self {
+            role: Role::Follower,
+            term: Term::default(),
+            vacant: true,
+            successor: None,
+            resigned: Term::default(),
+            leaderless_since: None,
+            vote_expiry: Instant::START,
+            retry_at: Instant::START,
+        }
+    }
+
+    /// The leader's state, if this node leads.
+    pub(super) fn as_leader(&self) -> Option<&Leader> {
+        if let Role::Leader(leader) = &self.role { Some(leader) } else { None }
+    }
+
+    pub(super) fn as_leader_mut(&mut self) -> Option<&mut Leader> {
+        if let Role::Leader(leader) = &mut self.role { Some(leader) } else { None }
+    }
+
+    /// The term that this node leads or campaigns for; `None` for a follower.
+    pub(super) const fn own_term(&self) -> Option<Term> {
+        match &self.role {
+            Role::Follower => None,
+            Role::Candidate(campaign) => Some(campaign.term),
+            Role::Leader(_) => Some(self.term),
+        }
+    }
+
+    /// The node that the latest term names, whether or not it still leads; `None` before the first term.
+    fn last_leader(&self) -> Option<Member> {
+        (self.term.number > 0).then_some(self.term.leader)
+    }
+
+    /// Whether this node has a campaign that is still open, and not yet due to be repeated.
+    fn awaits_votes(&self, now: Instant) -> bool {
+        now < self.retry_at && matches!(&self.role, Role::Candidate(campaign) if campaign.is_open(now))
+    }
+
+    fn has_been_leaderless_for(&self, now: Instant, span: Duration) -> bool {
+        self.leaderless_since.is_some_and(|since| now.since(since) >= span)
+    }
+
+    /// Ends this node's leadership or campaign.
+    pub(super) fn become_follower(&mut self) {
+        self.role = Role::Follower;
+    }
+
+    /// Makes a leader a follower. A candidate stays one, because its term may still be the later one.
+    pub(super) fn step_down(&mut self) {
+        if matches!(self.role, Role::Leader(_)) {
+            self.become_follower();
+        }
+    }
+
+    /// Records that the current term has no leader.
+    pub(super) const fn vacate(&mut self) {
+        self.vacant = true;
+    }
+
+    /// Records that the current term's leader has sent an assignment, which shows that it has won its election.
+    pub(super) fn record_leader_activity(&mut self) {
+        // An assignment that was in flight when the leader resigned proves nothing.
+        let has_resigned = self.resigned == self.term;
+        self.vacant = has_resigned;
+    }
+
+    /// Handles the resignation of the leader of `term`.
+    pub(super) fn on_resignation(&mut self, term: Term, successor: Option<Member>) {
+        if term == self.term {
+            self.vacant = true;
+            self.successor = successor;
+            self.resigned = term;
+        }
+    }
+
+    /// Discards the votes and expiry confirmations collected so far. They may not be a majority of a new set of voters.
+    pub(super) fn discard_tallies(&mut self) {
+        match &mut self.role {
+            Role::Follower => {}
+            Role::Candidate(_) => self.become_follower(),
+            Role::Leader(leader) => leader.discard_queries(),
+        }
+    }
+
+    /// Forgets all terms, because the node numbers in them now stand for other nodes.
+    pub(super) fn forget_terms(&mut self) {
+        assert!(self.own_term().is_none(), "only a follower forgets its term");
+
+        self.term = Term::default();
+        self.resigned = Term::default();
+        self.vacant = true;
+        self.successor = None;
+    }
+}
+
 /// Terms and their leaders.
 impl Leases {
     /// Whether this node is the leader.
@@ -145,8 +245,13 @@ impl Leases {
     /// The leader, as far as this node knows.
     #[must_use]
     pub fn leader(&self) -> Option<Member> {
-        let is_known = self.leads() || (!self.election.vacant && self.term().number > 0);
-        is_known.then_some(self.term().leader)
+        if self.leads() {
+            Some(self.term().leader)
+        } else if self.election.vacant {
+            None
+        } else {
+            self.election.last_leader()
+        }
     }
 
     /// The latest term that this node knows.
@@ -205,6 +310,7 @@ impl Leases {
             return None;
         }
 
+        // These are the times at which `is_in_contact_with_leader` turns false. A pair without admission sets no timer for that.
         if self.partner().is_some() {
             Some(self.apart_at())
         } else if self.mode() == Mode::Majority {
@@ -242,17 +348,23 @@ impl Leases {
             return false;
         }
 
-        // Under the two-node rule a node elects itself, so a missing grant is not enough: the leader must be silent.
+        // In a pair a node elects itself, so a missing grant is not enough: the leader must be silent.
         match self.partner() {
             Some(partner) => partner == leader && now < self.apart_at(),
             None => self.time_since_contact(now, leader).is_some_and(|silence| silence < self.peer_timeout()),
         }
     }
 
+    /// How long a vote is valid with this node's timing.
+    fn vote_validity(&self) -> Duration {
+        self.timing.lengthened(VOTE_VALIDITY)
+    }
+
     /// Whether this node may vote or campaign at all.
     fn takes_part_in_elections(&self, now: Instant) -> bool {
-        // Under external placement no leader assigns addresses. A node in its start-up silence has forgotten its last vote.
-        // And while the voters change, a removed voter may still have a lease that a new leader would not know of.
+        // Under external placement no leader assigns addresses. A node is *quarantined* mainly just after its start, when
+        // it has forgotten its last vote. And while the voters change, a removed voter may still have a lease that a new
+        // leader would not know of.
         !self.external.is_active() && !self.is_quarantined(now) && !self.voters_are_changing(now)
     }
 }
@@ -282,11 +394,11 @@ impl Leases {
     /// Ends the back-off of the last election once its leader is at work, so that it does not delay the next one.
     pub(super) fn end_campaign_backoff(&mut self, now: Instant) {
         // Without a back-off, a retry follows after one validity plus a stagger of less than another.
-        let usual_retry = now + self.timing.lengthened(VOTE_VALIDITY).times(2);
+        let usual_retry = now + self.vote_validity().times(2);
         self.election.retry_at = self.election.retry_at.min(usual_retry);
     }
 
-    /// When this node has to wake up for its turn to campaign.
+    /// When this node has to wake up for its turn to campaign; `None` if it needs no timer for that.
     pub(super) fn campaign_deadline(&self) -> Option<Instant> {
         let leaderless_since = self.election.leaderless_since?;
         if !self.lease.is_held() {
@@ -309,8 +421,9 @@ impl Leases {
     fn turns_to_wait(&self, start: Instant) -> usize {
         let term = self.term();
         let count = self.voters().len().max(1);
-        // Term 0 means that there was no leader yet. `ahead` is the distance from `first` to this node, around the list.
-        let first = if term.number == 0 { 0 } else { self.voter_index(term.leader) + 1 };
+
+        // `ahead` is the distance from the voter with the first turn to this node, around the list.
+        let first = self.election.last_leader().map_or(0, |leader| self.voter_index(leader) + 1);
         let mut ahead = (self.voter_index(self.me) + count - first % count) % count;
 
         // After a death notice only the election delays the failover, so voters that are not live lose their turn.
@@ -337,7 +450,10 @@ impl Leases {
 
         let number = self.term().number.saturating_add(1);
         let term = Term { number, leader: self.me, incarnation: self.incarnation };
-        let length = self.timing.lengthened(VOTE_VALIDITY).times(self.campaign_length());
+
+        // A campaign stays open for one validity of a vote, or for several while the network is congested.
+        let validities = self.campaign_length();
+        let length = self.vote_validity().times(validities);
         self.election.retry_at = now + self.campaign_retry_delay(now, round, length);
         self.election.role =
             Role::Candidate(Campaign { term, round, closes_at: now + length, votes: SortedMap::new() });
@@ -359,7 +475,7 @@ impl Leases {
         }
 
         // A repeated pre-vote has the same term, so late replies to this one count for it, and it need not wait for them.
-        let validity = self.timing.lengthened(VOTE_VALIDITY);
+        let validity = self.vote_validity();
         let wait = match round {
             Round::PreVote => validity,
             Round::Vote => length,
@@ -369,8 +485,10 @@ impl Leases {
         let voters = self.voters().len().max(1) as u64;
         let stagger = Duration(validity.0 * self.voter_index(self.me) as u64 / voters);
 
+        // Under load, a node leaves time for the campaigns of the voters before it (`backoff.rs`). Usually it skips nothing.
         let is_long_leaderless = self.election.has_been_leaderless_for(now, PREFER_CONNECTED);
-        let backoff = validity.times(self.campaigns_to_skip(now, is_long_leaderless));
+        let validities_to_skip = self.campaigns_to_skip(now, is_long_leaderless);
+        let backoff = validity.times(validities_to_skip);
 
         wait + stagger + backoff
     }
@@ -449,9 +567,9 @@ impl Leases {
         // This comes before the new role, because adopting a term makes a leader step down.
         self.observe_term(term);
 
-        // The second argument says whether nodes may keep their addresses, silenced, after a lease has ended
-        // (`lapse.rs`).
-        let mut leader = Leader::new(term, self.lapses.can_be_undone());
+        // The leader has to allow for nodes that keep their addresses, silenced, after their lease has ended (`lapse.rs`).
+        let nodes_may_keep_addresses = self.lapses.can_be_undone();
+        let mut leader = Leader::new(term, nodes_may_keep_addresses);
         for (voter, report) in votes {
             leader.record_report(voter, &report);
             // The report in a vote is newer than that of the voter's last heartbeat.
@@ -491,7 +609,7 @@ impl Leases {
             // A leader does not campaign: it has lost the election of that term, or its resignation was lost. It still
             // gets the first try.
             self.election.vacate();
-            self.postpone_campaign(now + self.timing.lengthened(VOTE_VALIDITY));
+            self.postpone_campaign(now + self.vote_validity());
         }
 
         // A node stays with a working leader, so that a candidate with a bad link to that leader cannot depose it.
@@ -512,7 +630,7 @@ impl Leases {
             self.observe_term(term);
             self.election.vacate();
             // The vote binds for longer than a usual campaign stays open, even if the clocks drift.
-            self.election.vote_expiry = now + with_drift(self.timing.lengthened(VOTE_VALIDITY));
+            self.election.vote_expiry = now + with_drift(self.vote_validity());
         }
 
         let report = self.report(now);
@@ -548,105 +666,11 @@ impl Leases {
         // cluster of three. It therefore refuses all candidates, which gives nodes time to return after a stall. The others
         // can usually elect one without it. They cannot in a *bare majority*, where it and the nodes that it reaches are exactly
         // a quorum. There it asks for one node less after `LAST_LEADER_WAITS`, which makes the counts comparable.
-        let is_last_leader = self.term().number > 0 && self.term().leader == self.me;
+        let is_last_leader = self.election.last_leader() == Some(self.me);
         let is_bare_majority = own_reach as usize + 1 == self.voters.quorum();
         let has_waited =
             self.election.has_been_leaderless_for(now, self.timing.lengthened(LAST_LEADER_WAITS));
         if is_last_leader && is_bare_majority && has_waited { own_reach.saturating_sub(1) } else { own_reach }
-    }
-}
-
-impl Election {
-    pub(super) fn new() -> Self {
-        Self {
-            role: Role::Follower,
-            term: Term::default(),
-            vacant: true,
-            successor: None,
-            resigned: Term::default(),
-            leaderless_since: None,
-            vote_expiry: Instant::START,
-            retry_at: Instant::START,
-        }
-    }
-
-    /// The leader's state, if this node leads.
-    pub(super) fn as_leader(&self) -> Option<&Leader> {
-        if let Role::Leader(leader) = &self.role { Some(leader) } else { None }
-    }
-
-    pub(super) fn as_leader_mut(&mut self) -> Option<&mut Leader> {
-        if let Role::Leader(leader) = &mut self.role { Some(leader) } else { None }
-    }
-
-    /// The term that this node leads or campaigns for; `None` for a follower.
-    pub(super) const fn own_term(&self) -> Option<Term> {
-        match &self.role {
-            Role::Follower => None,
-            Role::Candidate(campaign) => Some(campaign.term),
-            Role::Leader(_) => Some(self.term),
-        }
-    }
-
-    /// Whether this node has a campaign that is still open, and not yet due to be repeated.
-    fn awaits_votes(&self, now: Instant) -> bool {
-        now < self.retry_at && matches!(&self.role, Role::Candidate(campaign) if campaign.is_open(now))
-    }
-
-    fn has_been_leaderless_for(&self, now: Instant, span: Duration) -> bool {
-        self.leaderless_since.is_some_and(|since| now.since(since) >= span)
-    }
-
-    /// Ends this node's leadership or campaign.
-    pub(super) fn become_follower(&mut self) {
-        self.role = Role::Follower;
-    }
-
-    /// Makes a leader a follower. A candidate stays one, because its term may still be the later one.
-    pub(super) fn step_down(&mut self) {
-        if matches!(self.role, Role::Leader(_)) {
-            self.become_follower();
-        }
-    }
-
-    /// Records that the current term has no leader.
-    pub(super) const fn vacate(&mut self) {
-        self.vacant = true;
-    }
-
-    /// Records that the current term's leader has sent an assignment, which shows that it has won its election.
-    pub(super) fn record_leader_activity(&mut self) {
-        // An assignment that was in flight when the leader resigned proves nothing.
-        let has_resigned = self.resigned == self.term;
-        self.vacant = has_resigned;
-    }
-
-    /// Handles the resignation of the leader of `term`.
-    pub(super) fn on_resignation(&mut self, term: Term, successor: Option<Member>) {
-        if term == self.term {
-            self.vacant = true;
-            self.successor = successor;
-            self.resigned = term;
-        }
-    }
-
-    /// Discards the votes and expiry confirmations collected so far. They may not be a majority of a new set of voters.
-    pub(super) fn discard_tallies(&mut self) {
-        match &mut self.role {
-            Role::Follower => {}
-            Role::Candidate(_) => self.become_follower(),
-            Role::Leader(leader) => leader.discard_queries(),
-        }
-    }
-
-    /// Forgets all terms, because the node numbers in them now stand for other nodes.
-    pub(super) fn forget_terms(&mut self) {
-        assert!(self.own_term().is_none(), "only a follower forgets its term");
-
-        self.term = Term::default();
-        self.resigned = Term::default();
-        self.vacant = true;
-        self.successor = None;
     }
 }
 
@@ -722,7 +746,6 @@ mod tests {
 
         // The candidate has granted a heartbeat of the voter's second incarnation.
         let mut candidate = one_of_three(Member(0), 1);
-        // `(2, 1)` is that incarnation and the heartbeat's number, and `true` makes the voter eligible.
         let heartbeat = HeartbeatId { incarnation: 2, number: 1 };
         let length = Timing::NORMAL.requested();
         candidate

@@ -18,12 +18,12 @@
 //!
 //! # Context
 //!
-//! Other files ask `External::is_active`, and `heartbeat.rs` calls `lease_began`. This file uses:
+//! This file owns [`External`]. Other files ask `is_active`, and `heartbeat.rs` calls `lease_began`. This file uses:
 //!
 //! - `term()` (`election.rs`): the latest *term*, one leader's period in office. Later terms compare as greater.
 //! - `grants.is_external` (`grants.rs`): whether a peer has an unexpired 30 s grant, which shows that it uses this mode.
 //! - `peers.reports()`: each peer's last description of itself. It is recent if the peer `is_live`, that is, has a grant.
-//! - `holdings.adopt` (`holdings.rs`): records addresses as assigned and held, without asking the host for anything.
+//! - `holdings.adopt_external` (`holdings.rs`): records addresses as assigned and held, without asking the host for anything.
 //! - `start_incarnation` (`lib.rs`): gives up the lease, and outside this mode also the addresses.
 
 use alloc::vec::Vec;
@@ -61,10 +61,12 @@ impl Leases {
                 self.external.began_in = self.term();
             }
 
-            // No leader or assignment carries over from one mode to the other.
+            // No leader or assignment carries over from one mode to the other: this node neither leads nor knows a leader.
             self.election.become_follower();
             self.election.vacate();
             self.holdings.reset_assignment_number();
+
+            // The peers learn the mode from the length of the grant that a heartbeat requests.
             self.heartbeats.send_at(now);
         }
 
@@ -91,8 +93,8 @@ impl Leases {
             // This is the number of the last assignment that the peer has accepted, or 0 if there is none.
             let follows_assignment = report.assignment > 0;
             let uses_leases = !self.grants.is_external(now, *member);
-            follows_assignment
-                || (uses_leases && report.lists().holds.iter().any(|address| held.contains(address)))
+            let peer_holds = &report.lists().holds;
+            follows_assignment || (uses_leases && peer_holds.iter().any(|address| held.contains(address)))
         })
     }
 
@@ -116,6 +118,7 @@ impl External {
 
 /// For the model checker: see [`relative`](super::relative).
 impl External {
+    /// Forgets the terms where they can no longer have an effect, so that equivalent states become equal.
     pub(super) fn normalize(&mut self) {
         if !self.active {
             // The next switch to this mode sets `began_in` again. `lease_began_in` is not set again if the lease
@@ -124,6 +127,7 @@ impl External {
         }
     }
 
+    /// Replaces the counters in both terms by what `renumber` returns for them.
     pub(super) fn renumber(&mut self, renumber: &mut Renumber<'_>) {
         self.began_in.renumber(renumber);
         self.lease_began_in.renumber(renumber);

@@ -30,7 +30,8 @@
 //!   host has beyond it. The other lists are the caller's *offers*, which only guide placement. A *digest* is their hash.
 //! - `incarnation`, which increases whenever this node starts or loses its lease, and `term()`, the latest leader's
 //!   period in office (`election.rs`).
-//! - `needs_admission` (`admission.rs`), and `pair` for a cluster in which either of two voters is a quorum.
+//! - `pair`: the state for a cluster in which either of two voters is a quorum. The other voter is the *partner*.
+//! - `has_lease`: the grants received amount to a lease. `holds_unexpired_lease` also requires that this node has begun it.
 //! - `heartbeats.send_at(now)`: makes a heartbeat due, which reports the change.
 //! - `difference(a, b)`: the items of `a` that `b` lacks. Both must be in ascending order.
 //!
@@ -49,6 +50,9 @@ use super::message::{Addresses, Lists, Term};
 use super::relative::{Count, Renumber, Shift};
 use super::{Effect, Leases, Member, Mode, Plant};
 
+/// The assignment number before any is accepted. No leader gives out this number.
+const NO_ASSIGNMENT: u64 = 0;
+
 /// This node's assignment, and the addresses on its host.
 ///
 /// When a lease ends, two independent timers start. At `fenced_at` the `fenced` addresses are forgotten, and
@@ -59,7 +63,7 @@ use super::{Effect, Leases, Member, Mode, Plant};
 pub(super) struct Holdings {
     /// The addresses of the last assignment that this node accepted.
     assigned: Addresses,
-    /// That assignment's number; 0 if none was accepted in this term and incarnation.
+    /// That assignment's number; [`NO_ASSIGNMENT`] if none was accepted in this term and incarnation.
     #[cfg_attr(feature = "serde", serde(alias = "assignment"))]
     assignment_number: u64,
     /// The state of each address that the host has or may have.
@@ -157,7 +161,8 @@ impl Leases {
             return;
         }
 
-        // The assignment shows that there is a leader, even if this node cannot accept it.
+        // The assignment shows that there is a leader, even if this node cannot accept it. Adopting a later term also resets
+        // `assignment_number`.
         self.observe_term(assignment.term);
         self.election.record_leader_activity();
         self.end_campaign_backoff(now);
@@ -177,8 +182,9 @@ impl Leases {
             return;
         }
 
-        // The partner in a pair can consent to an added address only by answering a heartbeat that names it.
-        if self.pair.requires_admission && difference(&addresses, &self.holdings.assigned).next().is_some() {
+        // The partner in a pair can consent to an added address only by answering a heartbeat that names it, which is one
+        // after the last that was sent.
+        if self.pair.requires_admission && self.holdings.lacks_any_of(&addresses) {
             self.pair.assigned_after = self.heartbeats.number();
         }
         self.holdings.accept(number, addresses, out);
@@ -201,12 +207,16 @@ impl Leases {
 
     /// Whether this node is in a state to follow the leader's assignments.
     fn may_accept_assignment(&self, now: Instant) -> bool {
-        // CTDB's own mechanism places the addresses, or nodes with other voters may serve them (`foreign_lists.rs`), or
-        // this assignment's leader may have been replaced.
-        if self.external.is_active()
-            || self.defers_to_foreign_list(now)
-            || self.may_have_forgotten_a_term(now)
-        {
+        // CTDB's own mechanism places the addresses.
+        if self.external.is_active() {
+            return false;
+        }
+        // Nodes with another list of voters may be serving the addresses (`foreign_lists.rs`).
+        if self.defers_to_foreign_list(now) {
+            return false;
+        }
+        // The assignment's leader may have been replaced.
+        if self.may_have_forgotten_a_term(now) {
             return false;
         }
 
@@ -220,18 +230,21 @@ impl Leases {
     /// ends with the start-up silence, or when a quorum of *other* voters has granted: one of them knows the later
     /// term, and has passed it on with its grant.
     fn may_have_forgotten_a_term(&self, now: Instant) -> bool {
-        // `renewed_at` counts only other voters. A lease needs one fewer of them, because this node counts itself.
+        // A lease is not enough: it needs one grant fewer, because this node counts itself.
+        let quorum_of_others_has_granted = self.lease.renewed_at(self.voters.quorum()).is_some();
+
+        // The *quarantine* includes the start-up silence.
         self.is_quarantined(now)
             && self.mode() == Mode::Majority
-            && self.lease.renewed_at(self.voters.quorum()).is_none()
+            && !quorum_of_others_has_granted
             && !self.plants.has(Plant::RestartedVoterObeys)
     }
 
     /// Acquires the assigned addresses that the host lacks, if this node has a lease.
     pub(super) fn acquire_assigned(&mut self, now: Instant, out: &mut Vec<Effect>) {
         // Addresses that have waited for admission no longer need it once this node is the only voter.
-        let may_have_work =
-            self.holdings.may_have_missing || (self.holdings.awaits_admission && !self.needs_admission());
+        let is_admission_lifted = self.holdings.awaits_admission && !self.needs_admission();
+        let may_have_work = self.holdings.may_have_missing || is_admission_lifted;
 
         if may_have_work && self.holds_unexpired_lease(now) {
             self.holdings.acquire(self.needs_admission(), out);
@@ -253,9 +266,10 @@ impl Leases {
 
     /// Handles the news that the host has removed an address.
     pub(super) fn on_released(&mut self, now: Instant, address: IpAddr, out: &mut Vec<Effect>) {
-        // The leader has ignored a manual move of the address to this node during the release, and must now place
-        // again.
-        if self.holdings.lists().wants.contains(&address) {
+        // Placement ignores an operator's move of an address to this node during its release. The caller places the addresses
+        // again when this counter changes.
+        let is_moved_here = self.holdings.lists().wants.contains(&address);
+        if is_moved_here {
             self.offers_changed += 1;
         }
 
@@ -307,7 +321,7 @@ impl Holdings {
     pub(super) fn new() -> Self {
         Self {
             assigned: Addresses::new(),
-            assignment_number: 0,
+            assignment_number: NO_ASSIGNMENT,
             hosted: Hosted::default(),
             admitted: Addresses::new(),
             unverified: Addresses::new(),
@@ -335,6 +349,7 @@ impl Holdings {
         &self.admitted
     }
 
+    /// A counter that increases with each change of the assignment or of an address's state.
     pub(super) const fn changes(&self) -> u64 {
         self.changes
     }
@@ -367,6 +382,11 @@ impl Holdings {
     /// Whether any of these addresses is assigned to this node, whether or not the host has it.
     pub(super) fn overlaps(&self, addresses: &Addresses) -> bool {
         addresses.iter().any(|address| self.assigned.contains(address))
+    }
+
+    /// Whether any of these addresses is not assigned to this node.
+    fn lacks_any_of(&self, addresses: &Addresses) -> bool {
+        difference(addresses, &self.assigned).next().is_some()
     }
 
     /// Checks the invariants.
@@ -469,7 +489,7 @@ impl Holdings {
 
     /// Forgets the assignment's number, because another leader numbers them from now on. The addresses stay.
     pub(super) const fn reset_assignment_number(&mut self) {
-        self.assignment_number = 0;
+        self.assignment_number = NO_ASSIGNMENT;
     }
 
     /// Starts a new incarnation, which releases all served addresses unless it `keeps_addresses`.
@@ -479,7 +499,7 @@ impl Holdings {
         if !keeps_addresses {
             self.assigned.clear();
         }
-        self.assignment_number = 0;
+        self.assignment_number = NO_ASSIGNMENT;
         self.changes += 1;
 
         self.release_unassigned(out);

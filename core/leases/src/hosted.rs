@@ -27,7 +27,7 @@ pub(super) enum State {
 }
 
 impl State {
-    /// The number of variants. `Hosted::counts` is indexed by `state as usize`.
+    /// The number of variants. `Hosted::counts` is indexed by `state as usize`, and recordings store it in that order.
     const COUNT: usize = 4;
 
     /// Whether this node is meant to serve an address in this state.

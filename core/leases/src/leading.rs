@@ -17,7 +17,8 @@
 //! - `election` (`election.rs`): owns the `Leader` while this node leads. `transfer_leadership` resigns and names a
 //!   successor, which still has to win an election.
 //! - `Report` (`message.rs`): a node's description of itself. `leased` says that it has a lease, and `lists().holds` is
-//!   its assignment. `peers.reports()` has the last one of each peer, however old.
+//!   its assignment. `hears` and `reaches` are sets of nodes, as defined above. `peers.reports()` has the last report
+//!   of each peer, however old.
 //! - `on_assignment` (`holdings.rs`): accepts an assignment, and acquires and releases addresses accordingly.
 //! - `voters_are_changing` (`voters.rs`): whether a removed voter may still have a lease, so that no address may move.
 //! - `peer_timeout` and `apart_at`: when the other node of a *pair*, where either is a quorum, counts as lost. The second
@@ -75,7 +76,7 @@ impl Leases {
             let (member, report) = &reports[index];
             let Some(assigned) = leader.assignment_in_flight(*member, report) else { continue };
 
-            // After a pair's split, the caller may already count an address for the other node.
+            // After a pair's split, the caller may already count an address for the other node. It stays with that one.
             let mut holds = assigned.clone();
             for (other, other_report) in reports.iter() {
                 if other != member {
@@ -103,6 +104,7 @@ impl Leases {
         let apart_at = self.partner().is_some().then(|| self.apart_at());
 
         let Some(leader) = self.election.as_leader_mut() else { return };
+        // A frozen leader moves no address.
         leader.set_frozen(voters_are_changing);
         leader.record_report(self.me, &own_report);
 
@@ -125,7 +127,7 @@ impl Leases {
         };
         let successor = leader.poll(&mut view, out);
 
-        // The caller computes a new goal when this counter changes. `take_goal_outdated` also clears the leader's flag.
+        // The caller computes a new goal when `offers_changed` changes. The goal omits the nodes that are unreachable.
         let is_goal_outdated = leader.take_goal_outdated();
         if is_goal_outdated || leader.unreachable() != unreachable_before {
             self.offers_changed += 1;
@@ -147,16 +149,12 @@ impl Leases {
 
         for effect in own {
             let Effect::Send(_, message) = effect else { unreachable!("only messages were taken out") };
-            let Message::Assignment { term, incarnation, granted_heartbeat: heartbeat, number, addresses } =
-                message
+            let Message::Assignment { term, incarnation, granted_heartbeat, number, addresses } = message
             else {
                 unreachable!("a leader sends itself only assignments");
             };
-            self.on_assignment(
-                now,
-                Assignment { term, incarnation, granted_heartbeat: heartbeat, number, addresses },
-                out,
-            );
+            let assignment = Assignment { term, incarnation, granted_heartbeat, number, addresses };
+            self.on_assignment(now, assignment, out);
         }
     }
 
@@ -176,7 +174,8 @@ impl Leases {
             return false;
         }
 
-        // An excluded node gets no grants, so nobody reaches it. What the candidates hear counts instead.
+        // If the leader has told the voters to deny that node their grants (`leader/blocking.rs`), nobody reaches it. So what
+        // the candidates hear counts instead.
         let own_reach = self.live_peer_count(now);
         let candidates = self.peers.reports().iter().filter(|(member, report)| {
             report.leased

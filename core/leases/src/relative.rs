@@ -6,8 +6,8 @@
 //! the counters by small ones in the same order. Terms are the exception: the gaps between them matter too, so the checker
 //! preserves those up to `TERMS_APART` (its `normal_form.rs`).
 //!
-//! No daemon runs this code. Each part of the state has its `shift` and `renumber` at the end of its own file, where a new
-//! time or counter has to be added too.
+//! No daemon runs this code. Each part of the state has its `shift` and `renumber` at the end of its own file (the leader
+//! in `leader/relative.rs`), where a new time or counter has to be added too.
 //!
 //! The checker is in `tests/simulation/leases/states`. A `shift` passes each time to a method of `Shift`: `moment` if its age
 //! matters, and `deadline` if it only matters whether it has passed. A `renumber` passes each counter to `map`, with its `Count`.
@@ -37,7 +37,7 @@ pub enum Count {
 pub(super) type Renumber<'a> = dyn FnMut(Count, u64) -> u64 + 'a;
 
 /// The longest timeout of the leader's rounds and of elections, and so the least time for which the age of an event matters.
-const MEMORY: Duration = Duration::from_secs(1);
+const MEMORY_MIN: Duration = Duration::from_secs(1);
 
 /// Shifts times from `now` to [`Leases::PRESENT`].
 #[derive(Clone, Copy, Debug)]
@@ -94,7 +94,8 @@ impl Leases {
     /// silence or one second, so all earlier times are equivalent.
     #[must_use]
     pub fn normalized(&self, now: Instant) -> Self {
-        let memory = with_drift(self.longest_grant().max(MEMORY));
+        // The start-up silence is the longest grant plus the margin for clock drift.
+        let memory = with_drift(self.longest_grant().max(MEMORY_MIN));
         let shift = Shift { now, memory, lease: self.timing.lease };
 
         let mut node = self.clone();
