@@ -17,7 +17,7 @@
 //! the job. `Advertised` (`transport/heartbeat.rs`) is what heartbeats carry: peers may use timings up to `offered`, and must
 //! allow for running grants up to `granted`.
 
-use alloc::vec::Vec;
+mod heartbeat_field;
 
 use standin_base::host::FileError;
 use standin_base::time::{Duration, Instant};
@@ -27,32 +27,12 @@ use crate::api::config::TimingProfile;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
-use crate::transport::datagram;
 use crate::transport::heartbeat::Advertised;
 
-/// The tag of the heartbeat's field.
-const TAG: u8 = 8;
 /// The pause after a failed write.
 const RETRY: Duration = Duration::from_secs(1);
 /// Keeps a damaged file from silencing a node for ever.
 const ALLOWANCE_MAX: Duration = Duration::from_secs(60);
-
-impl Advertised {
-    /// Appends the field to a heartbeat, unless both limits are zero. It is two little-endian u32 of microseconds.
-    pub(crate) fn put(self, fields: &mut Vec<u8>) {
-        if self != Self::default() {
-            let both = self.offered.0 | (self.granted.0 << 32);
-            datagram::put_field(fields, TAG, &both.to_le_bytes());
-        }
-    }
-
-    /// Finds the field among a heartbeat's tagged fields. Without it, both limits are zero.
-    pub(crate) fn from_fields(fields: &[u8]) -> Self {
-        let bytes = datagram::field(fields, TAG).and_then(<[u8]>::first_chunk);
-        let both = bytes.map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        Self { offered: limit_for(Duration(both & 0xffff_ffff)), granted: limit_for(Duration(both >> 32)) }
-    }
-}
 
 /// The content of the file on disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,13 +42,28 @@ pub(super) struct StoredLimit {
     pub(super) allowance: Duration,
 }
 
+impl StoredLimit {
+    /// Whether the limit or the allowance is higher than in `other`.
+    fn exceeds_in_either(self, other: Self) -> bool {
+        self.limit > other.limit || self.allowance > other.allowance
+    }
+
+    fn higher_of_each(self, other: Self) -> Self {
+        Self { limit: self.limit.max(other.limit), allowance: self.allowance.max(other.allowance) }
+    }
+
+    fn lower_of_each(self, other: Self) -> Self {
+        Self { limit: self.limit.min(other.limit), allowance: self.allowance.min(other.allowance) }
+    }
+}
+
 /// This node's limit and allowance, and the state of their storage.
 ///
 /// `active` follows `wanted`, and `stored_allowance` follows `allowance`. Each falls when a write starts, and rises only when
 /// one has succeeded.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct GrantLimit {
+pub(super) struct GrantLimit {
     /// The limit that the configuration needs.
     wanted: Duration,
     /// The limit in use. It is never more than the disk has, or may have after a write in flight.
@@ -97,24 +92,30 @@ impl GrantLimit {
     }
 
     /// Sets the limit and the allowance that [`poll`](Self::poll) works towards.
-    pub(crate) fn configure(&mut self, profile: TimingProfile, allowance: Duration) {
+    pub(super) fn configure(&mut self, profile: TimingProfile, allowance: Duration) {
         self.allowance = allowance;
         self.wanted =
             if let TimingProfile::Failover(time) = profile { limit_for(time) } else { Duration::ZERO };
     }
 
-    pub(crate) const fn wanted(&self) -> Duration {
+    pub(super) const fn wanted(&self) -> Duration {
         self.wanted
     }
 
+    /// Whether the configured timing needs longer grants than the usual start-up silence covers.
+    pub(super) fn wants_long_grants(&self) -> bool {
+        self.wanted > Duration::ZERO
+    }
+
     /// How far the allowance of the last run exceeds the present one, until its grants have expired.
-    pub(super) const fn former_allowance(&self) -> Duration {
-        Duration(self.stored_allowance.0.saturating_sub(self.allowance.0))
+    pub(super) fn former_allowance(&self) -> Duration {
+        // `Duration` subtracts down to zero.
+        self.stored_allowance - self.allowance
     }
 
     /// Whether there is no long timing to agree on, and nothing to store. `allowance` is the one that the leases need now.
     pub(super) fn is_idle(&self, allowance: Duration) -> bool {
-        let has_long_timing = self.wanted > Duration::ZERO || self.active > Duration::ZERO;
+        let has_long_timing = self.wants_long_grants() || self.active > Duration::ZERO;
         !has_long_timing && allowance == self.stored_allowance && self.retry_at.is_none()
     }
 
@@ -127,19 +128,18 @@ impl GrantLimit {
     /// Starts a write if the limit or the allowance is to change.
     ///
     /// `covers_running_grants` says whether the start-up silence for a given limit would outlast the grants that are running.
-    pub(crate) fn poll(
+    pub(super) fn poll(
         &mut self,
         cx: &mut Context<'_>,
         covers_running_grants: impl FnOnce(Duration) -> bool,
     ) {
-        let current = StoredLimit { limit: self.active, allowance: self.stored_allowance };
+        let current = self.relied_on();
         let mut target = StoredLimit { limit: self.wanted, allowance: self.allowance };
 
         // Neither value may fall while longer grants are running, because a restart would then not wait for those.
-        let would_fall = target.limit < current.limit || target.allowance < current.allowance;
+        let would_fall = current.exceeds_in_either(target);
         if would_fall && !covers_running_grants(target.limit) {
-            target.limit = target.limit.max(current.limit);
-            target.allowance = target.allowance.max(current.allowance);
+            target = target.higher_of_each(current);
         }
 
         // A lower limit is active before it is stored, so only `retry_at` shows that the disk still has the old one.
@@ -150,8 +150,7 @@ impl GrantLimit {
         }
 
         // During the write the disk may have either value, so this node relies on the lower one.
-        self.active = current.limit.min(target.limit);
-        self.stored_allowance = current.allowance.min(target.allowance);
+        self.rely_on(current.lower_of_each(target));
         self.writing = Some(target);
         cx.start(
             Purpose::StoreGrantLimit,
@@ -159,14 +158,23 @@ impl GrantLimit {
         );
     }
 
+    /// What the disk has at least, however a write in flight ends.
+    const fn relied_on(&self) -> StoredLimit {
+        StoredLimit { limit: self.active, allowance: self.stored_allowance }
+    }
+
+    const fn rely_on(&mut self, on_disk: StoredLimit) {
+        self.active = on_disk.limit;
+        self.stored_allowance = on_disk.allowance;
+    }
+
     /// Handles the result of the write in flight.
-    pub(crate) fn written(&mut self, cx: &mut Context<'_>, result: Result<(), FileError>) {
+    pub(super) fn written(&mut self, cx: &mut Context<'_>, result: Result<(), FileError>) {
         let Some(written) = self.writing.take() else { return };
 
         match result {
             Ok(()) => {
-                self.active = written.limit;
-                self.stored_allowance = written.allowance;
+                self.rely_on(written);
                 self.retry_at = None;
             }
             Err(error) => {
@@ -174,7 +182,7 @@ impl GrantLimit {
                 self.retry_at = Some(cx.now + RETRY);
 
                 // A failure to lower the values only makes the next start-up silence longer than necessary.
-                let was_to_rise = written.limit > self.active || written.allowance > self.stored_allowance;
+                let was_to_rise = written.exceeds_in_either(self.relied_on());
                 if is_first_failure && was_to_rise {
                     cx.notice(Notice::GrantLimitNotStored { error });
                 }
@@ -190,29 +198,7 @@ fn limit_for(failover: Duration) -> Duration {
 
 /// How far the grants under a limit exceed the usual ones, with any fence.
 pub(super) fn extension(limit: Duration) -> Duration {
-    Duration(Timing::for_failover(limit).requested().0.saturating_sub(LONGEST.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use proptest::prelude::*;
-
-    use super::*;
-
-    proptest! {
-        #[test]
-        fn a_limit_survives_the_heartbeat(offered in 0_u64..6_000_000, granted in 0_u64..6_000_000) {
-            let advertised =
-                Advertised { offered: limit_for(Duration(offered)), granted: limit_for(Duration(granted)) };
-            let mut fields = Vec::new();
-            advertised.put(&mut fields);
-            prop_assert_eq!(Advertised::from_fields(&fields), advertised);
-        }
-
-        #[test]
-        fn no_field_advertises_more_than_the_longest_failover_time(noise: Vec<u8>) {
-            let fields = [&[TAG, 8], &noise[..]].concat();
-            prop_assert!(Advertised::from_fields(&fields).granted <= Timing::FAILOVER_MAX);
-        }
-    }
+    let requested_grant = Timing::for_failover(limit).requested();
+    // `Duration` subtracts down to zero.
+    requested_grant - LONGEST
 }

@@ -16,6 +16,9 @@
 //! the usual longest one, and the *allowance* is what the kernel fence and many addresses add to that. `Peer::grant_limit` is
 //! what a peer's heartbeats advertise: the limit that it has `offered`, and the one up to which it may have `granted`.
 //!
+//! A *stall* is a time for which this process was kept from running. `Changed::STATUS` has the caller refresh the status, and
+//! `Changed::STATE` what the peers are sent.
+//!
 //! The callers are in `node/`: `settle.rs` polls, `inputs.rs` reports stalls and finished writes, and `inputs.rs`,
 //! `receiving.rs` and `requests.rs` call `follow_timing` when something that it depends on may have changed.
 
@@ -90,13 +93,14 @@ impl Pace {
         quorum: &mut Quorum,
     ) -> Changed {
         // This comes first, because `allowed_profile` reads the limit that it configures.
-        self.follow_limit(cx, settings, peers, &mut quorum.leases);
+        self.follow_limit(cx, settings.config.timing, peers, &mut quorum.leases);
 
-        let active = self.allowed_profile(settings, peers, quorum);
+        let active = self.allowed_profile(settings.config.timing, peers, &quorum.leases);
         let profile_changed = active != self.active;
         self.active = active;
 
-        let timing = settings.config.lease_timing_of(active, settings.endpoint.ip(), self.fence);
+        let own_address = settings.endpoint.ip();
+        let timing = settings.config.lease_timing_of(active, own_address, self.fence);
         if timing != self.timing {
             self.timing = timing;
             quorum.leases.set_timing(cx.now, timing);
@@ -109,31 +113,35 @@ impl Pace {
     fn follow_limit(
         &mut self,
         cx: &mut Context<'_>,
-        settings: &Settings,
+        configured: TimingProfile,
         peers: &Peers,
         leases: &mut Leases,
     ) {
         let now = cx.now;
-        self.limit.configure(settings.config.timing, leases.grant_allowance());
+        self.limit.configure(configured, leases.grant_allowance());
+        // A lower limit may be stored only if a restart with it would still wait out all running grants.
         self.limit.poll(cx, |lower_limit| leases.grants_end_within(now, extension(lower_limit)));
 
         // This node gives grants up to its own limit, but waits out the longest that any node may give.
-        let own = self.limit.advertised().granted;
-        let longest = peers
+        let own_limit = self.limit.advertised().granted;
+        let longest_limit = peers
             .iter()
             .map(|(_, peer)| peer.grant_limit.granted)
-            .fold(own.max(self.limit.wanted()), Duration::max);
-        leases.extend_grants(now, extension(own), extension(longest) + self.limit.former_allowance());
+            .fold(own_limit.max(self.limit.wanted()), Duration::max);
+
+        let extension_to_give = extension(own_limit);
+        let extension_to_wait_out = extension(longest_limit) + self.limit.former_allowance();
+        leases.extend_grants(now, extension_to_give, extension_to_wait_out);
     }
 
     /// The configured timing, or the longest that the voters allow so far.
-    fn allowed_profile(&self, settings: &Settings, peers: &Peers, quorum: &Quorum) -> TimingProfile {
+    fn allowed_profile(&self, configured: TimingProfile, peers: &Peers, leases: &Leases) -> TimingProfile {
         // Every voter gives grants for a timing that needs no limit.
-        if self.limit.wanted() == Duration::ZERO {
-            return settings.config.timing;
+        if !self.limit.wants_long_grants() {
+            return configured;
         }
 
-        let agreed = quorum.agreed_limit(self.limit.advertised().offered, peers);
+        let agreed = agreed_limit(self.limit.advertised().offered, peers, leases);
         // An offer of zero still allows every timing that needs no limit.
         TimingProfile::Failover(agreed.max(FAILOVER_WITHIN_LONGEST))
     }
@@ -169,12 +177,20 @@ impl Pace {
             changed = self.follow_timing(cx, settings, peers, quorum);
         }
 
-        let is_duration = matches!(settings.config.timing, TimingProfile::Failover(_));
+        changed.and(self.update_misfit(settings.config.timing, peers))
+    }
+}
+
+// Whether the timing fits this host. Only reports depend on these.
+impl Pace {
+    /// Judges a `timing` that is a duration against the stalls and round trips.
+    fn update_misfit(&mut self, configured: TimingProfile, peers: &Peers) -> Changed {
+        let is_duration = matches!(configured, TimingProfile::Failover(_));
         let misfit = if is_duration { self.timing_status(peers).misfit() } else { None };
         let misfit_changed = misfit != self.misfit;
         self.misfit = misfit;
 
-        changed.and(Changed::STATE.when(misfit_changed))
+        Changed::STATE.when(misfit_changed)
     }
 
     /// The timing in use, with the longest recent stall and the longest round trip to a peer that is up.
@@ -193,6 +209,39 @@ impl Pace {
         Some(Warning::TimingPending { configured_ms: millis(wanted), active_ms: millis(active) })
     }
 
+    /// Reports a stall if one explains why the lease has ended. `late` is how long the current input was overdue.
+    #[inline(never)]
+    pub(crate) fn lease_lapsed(&mut self, cx: &mut Context<'_>, late: Duration) -> Changed {
+        let tolerated = self.fence.tolerated_stall(&self.timing);
+        if late <= tolerated {
+            return Changed::NOTHING;
+        }
+
+        // `Stall` is what the peers are sent, in microseconds.
+        self.last_stall =
+            Some(Stall { ended: cx.now.0, length: late.as_micros(), tolerated: tolerated.as_micros() });
+        cx.notice(Notice::Stalled { length: late, tolerated });
+        Changed::STATE
+    }
+
+    #[inline]
+    pub(crate) const fn misfit(&self) -> Option<Misfit> {
+        self.misfit
+    }
+
+    pub(crate) const fn last_stall(&self) -> Option<Stall> {
+        self.last_stall
+    }
+
+    /// Records that an input was handled `late` after a heartbeat was due.
+    #[inline]
+    pub(crate) fn record_stall(&mut self, now: Instant, late: Duration) {
+        self.stalls.record(now, late);
+    }
+}
+
+// The timing and the fence in use.
+impl Pace {
     /// Whether this node is in a pair, and has not heard its partner for a lease. Both may be serving then.
     ///
     /// A *pair* is two voters of which either is a quorum.
@@ -207,29 +256,6 @@ impl Pace {
         })
     }
 
-    /// Reports a stall if one explains why the lease has ended. `late` is how long the current input was overdue.
-    #[inline(never)]
-    pub(crate) fn lease_lapsed(&mut self, cx: &mut Context<'_>, late: Duration) -> Changed {
-        let tolerated = self.fence.tolerated_stall(&self.timing);
-        if late <= tolerated {
-            return Changed::NOTHING;
-        }
-
-        self.last_stall = Some(Stall { ended: cx.now.0, length: late.0, tolerated: tolerated.0 });
-        cx.notice(Notice::Stalled { length: late, tolerated });
-        Changed::STATE
-    }
-
-    pub(crate) const fn last_stall(&self) -> Option<Stall> {
-        self.last_stall
-    }
-
-    /// Records that an input was handled `late` after a heartbeat was due.
-    #[inline]
-    pub(crate) fn record_stall(&mut self, now: Instant, late: Duration) {
-        self.stalls.record(now, late);
-    }
-
     #[inline]
     pub(crate) const fn timing(&self) -> &Timing {
         &self.timing
@@ -239,32 +265,30 @@ impl Pace {
     pub(crate) const fn fence(&self) -> Fence {
         self.fence
     }
-
-    #[inline]
-    pub(crate) const fn misfit(&self) -> Option<Misfit> {
-        self.misfit
-    }
 }
 
-impl Quorum {
-    /// The longest failover time that this node, a majority, and every voter that is up offer.
-    fn agreed_limit(&self, own_offer: Duration, peers: &Peers) -> Duration {
-        let mut offers = Vec::new();
-        let mut lowest_running = own_offer;
-        for (_, peer) in peers.iter() {
-            if self.leases.voters().contains(&peer.member) {
-                // A voter that is down counts with its last offer, since a long timing is meant to outlast its silence.
-                offers.push(peer.grant_limit.offered);
-                if peer.up {
-                    lowest_running = lowest_running.min(peer.grant_limit.offered);
-                }
-            }
+/// The longest failover time that this node, a majority, and every voter that is up offer.
+fn agreed_limit(own_offer: Duration, peers: &Peers, leases: &Leases) -> Duration {
+    let mut offers = Vec::new();
+    let mut lowest_of_those_up = own_offer;
+    for (_, peer) in peers.iter() {
+        if !leases.voters().contains(&peer.member) {
+            continue;
         }
-        offers.push(own_offer);
 
-        offers.sort_unstable();
-        // This is the lowest among the highest offers that make a quorum.
-        let offered_by_majority = offers.into_iter().nth_back(self.leases.quorum() - 1).unwrap_or_default();
-        lowest_running.min(offered_by_majority)
+        // A voter that is down counts with its last offer, since a long timing is meant to outlast its silence.
+        let offer = peer.grant_limit.offered;
+        offers.push(offer);
+        if peer.up {
+            lowest_of_those_up = lowest_of_those_up.min(offer);
+        }
     }
+    offers.push(own_offer);
+
+    // A majority offers the lowest among the highest offers that make a quorum.
+    let votes_needed = leases.quorum();
+    offers.sort_unstable();
+    let offered_by_majority = offers.into_iter().nth_back(votes_needed - 1).unwrap_or_default();
+
+    lowest_of_those_up.min(offered_by_majority)
 }
