@@ -8,28 +8,24 @@
 //! 3. It is *withdrawn* if its permit is about to end, and the host removes it. Should the permit end first, the fence
 //!    silences all addresses at [`Quorum::permits_end`], and the lease ends too.
 //!
-//! This file also feeds both sides of the rule: [`Quorum::receive`] with the heartbeats of peers, and
-//! [`Quorum::heartbeat_sent`] and [`Quorum::heartbeat_granted`] with this node's own. A node that is a quorum alone needs no
-//! permits, but reserves and records grants too, so that it is ready for more voters.
+//! The rule that must survive any change: while this node needs permits, an address is *open* in [`Permits`] before the host
+//! adds it, and is closed only once it is silent. `Permits::deadline` is when the fence must close for the open ones.
+//!
+//! `node/sending.rs` and `node/receiving.rs` report this node's heartbeats and their grants, and `node/settle.rs` calls
+//! [`Quorum::poll_permits`]. A node that is a quorum alone needs no permits, but reserves and records grants too, so that it
+//! is ready for more voters. A *pair* (two voters, of which either is a quorum) has none; `beacons/partner.rs` admits its
+//! addresses. The submodules answer the heartbeats of peers (`voting`), end the lease (`early_end`) and log (`reports`).
 //!
 //! # What this relies on
 //!
-//! - `Reservations` and `Permits` (`permits.rs`) are the voter's and the holder's side of the rule. An address is *open*
-//!   there while it may answer, and `Permits::deadline` is when the fence must close for the sake of the open ones.
 //! - `Quorum::leases` has this node's address lists: `holds` (assigned), `coming` (assigned, but not added yet) and `leaving`
 //!   (unassigned, but not removed yet). Its *incarnation* changes with each lost lease, and during its *start-up silence* it
-//!   grants nothing. `Quorum::effects` has what the leases want done, including the grants that are not sent yet.
+//!   grants nothing.
 //! - `Timing` has `lease` (its length), `retry` (when a heartbeat is repeated) and `fence` (how late the fence may close).
-//!
-//! The callers are in `node/`: `receiving.rs` and `sending.rs` for messages, `inputs.rs` for `expire_permits`, and
-//! `settle.rs` for the polls. A *pair* (two voters, of which either is a quorum) has no permits; `beacons/partner.rs` admits
-//! its addresses.
-//!
-//! # Nodes without a vote
-//!
-//! A node list that descends from a restored one can take the votes of nodes that still serve. The leader does not wait for
-//! those, and no majority of that list need have reservations for them. So a node also reserves what a non-voter's heartbeats
-//! name, and acquires nothing that it has reserved for a non-voter. Such a node's lease is not renewed, so that wait ends.
+
+mod early_end;
+mod reports;
+mod voting;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -38,24 +34,18 @@ use core::net::IpAddr;
 use standin_base::sorted::difference;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
-use standin_leases::message::{Envelope, Message};
+use standin_leases::message::Message;
 use standin_leases::timing::Timing;
-use standin_leases::{Effect, Plant};
+use standin_leases::{Leases, Plant};
 
+use self::reports::RecentWithdrawals;
+use self::voting::Refusal;
 use super::Quorum;
-use super::permits::{Heartbeat, HeartbeatId, Permits, Reservations};
-use crate::api::notice::Notice;
-use crate::api::status::Warning;
-use crate::changes::Changed;
-use crate::context::Context;
+use super::permits::{Heartbeat, Permits, Reservations};
 use crate::transport::datagram;
 
-/// The tag of the heartbeat's empty field that sets [`Heartbeat::leaving_is_open`].
+/// A heartbeat's datagram has an empty field with this tag if [`Heartbeat::leaving_is_open`]. Part of the wire format.
 const LEAVING_IS_OPEN_TAG: u8 = 12;
-/// A refusal is reported once it has lasted this much longer than a grant, which the previous holder's reservation may take.
-const REFUSAL_GRACE: Duration = Duration::from_secs(1);
-/// How long a withdrawal is reported to the peers. Their histories look for the cause of a release within half of that.
-const WITHDRAWAL_REPORTED: Duration = Duration::from_secs(1);
 
 /// Both sides of the rule for permits, and the stage of each address that is assigned to this node.
 #[derive(Clone, Debug, Default)]
@@ -65,13 +55,13 @@ pub(super) struct Admission {
     reservations: Reservations,
     /// What the voters have reserved for this node.
     permits: Permits,
-    /// What the grants refuse that this node is about to send. Empty between inputs.
+    /// What the grants refuse that this node is about to send: see `voting.rs`. Empty between inputs.
     #[cfg_attr(feature = "serde", serde(skip))]
     refusals: Vec<Refusal>,
     /// This node's incarnation, if its addresses need permits.
     #[cfg_attr(feature = "serde", serde(alias = "enforced"))]
     enforced_incarnation: Option<u64>,
-    /// The revision of this node's address lists from which `waiting` was computed.
+    /// The `Leases::lists_revision` from which `waiting` was computed. It is only compared. None forces a new computation.
     revision: Option<(u64, u64)>,
     /// The assigned addresses without a permit.
     waiting: Vec<IpAddr>,
@@ -85,34 +75,18 @@ pub(super) struct Admission {
     /// Only for reports. Unlike `withdrawn`, this is cleared after a fixed time, whether or not the addresses have left.
     #[cfg_attr(feature = "serde", serde(default))]
     lately_withdrawn: RecentWithdrawals,
-    /// When this node of a pair has closed its fence to have the guard remove an address.
+    /// When this node of a pair has closed its fence to have the guard remove an address: see `early_end.rs`.
     #[cfg_attr(feature = "serde", serde(default))]
     fence_closed_at: Option<Instant>,
     /// Something has happened that the next poll must consider, such as a grant or a change of the lists.
     has_news: bool,
     /// When this node sent its last heartbeat.
     sent_at: Instant,
-    /// The voters whose lasting refusal has been logged.
+    /// The voters whose lasting refusal has been logged: see `reports.rs`.
     refusers: Vec<IpAddr>,
     /// When the permits must be polled even without news. Only `admit_and_withdraw` sets it, so it is `None` in a steady
     /// state.
     due: Option<Instant>,
-}
-
-/// The addresses that this node's grant of a peer's heartbeat refuses.
-#[derive(Clone, Debug)]
-struct Refusal {
-    heartbeat: HeartbeatId,
-    addresses: Addresses,
-}
-
-/// The addresses that have lost their permits lately, which this node reports to its peers.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct RecentWithdrawals {
-    addresses: Addresses,
-    /// When the last one was withdrawn.
-    last_at: Instant,
 }
 
 /// The time that an address is given to leave the host before its permit ends. As a fraction of the lease, it leaves most of
@@ -121,11 +95,79 @@ const fn release_time(timing: &Timing) -> Duration {
     Duration(timing.lease.0 / 4)
 }
 
+/// The time beyond which a permit must last for its address to be admitted, or not to be withdrawn.
+///
+/// A permit is long enough if it leaves time for a release, or lasts as long as the lease.
+fn permit_needed_beyond(now: Instant, lease_end: Instant, timing: &Timing) -> Instant {
+    // One microsecond less, so that a permit that ends together with the lease lasts beyond the result.
+    let just_before_lease_end = Instant(lease_end.0.saturating_sub(1));
+    (now + release_time(timing)).min(just_before_lease_end).max(now)
+}
+
 impl Admission {
+    /// Starts afresh when this node has a new incarnation, or begins or ceases to need permits.
+    fn follow_incarnation(&mut self, leases: &Leases) {
+        let incarnation = leases.needs_permits().then(|| leases.incarnation());
+        if incarnation == self.enforced_incarnation {
+            return;
+        }
+
+        // What an earlier lease has left on the host stays behind the fence.
+        self.permits.close(|_| true);
+
+        // A sole voter or a pair that becomes a majority keeps serving, under its last lease.
+        if self.enforced_incarnation.is_none()
+            && let Some(lease_end) = leases.lease_end()
+        {
+            self.permits.carry_over(leases.present_addresses(), lease_end);
+        }
+
+        self.enforced_incarnation = incarnation;
+        self.revision = None;
+        self.waiting.clear();
+    }
+
+    /// Follows which addresses are assigned, and which can no longer answer.
+    fn follow_holdings(&mut self, now: Instant, leases: &Leases) {
+        if self.enforced_incarnation.is_none() {
+            return;
+        }
+        let revision = Some(leases.lists_revision());
+        if self.revision == revision {
+            return;
+        }
+        self.revision = revision;
+        self.has_news = true;
+
+        // An address that is being released answers until the host has removed it, so it still needs its permit.
+        let admitted = leases.admitted_addresses();
+        let mut may_answer = leases.releasing_addresses();
+        may_answer.merge(&admitted);
+        self.permits.close_all_but(&may_answer);
+
+        // A withdrawal is over once the host has removed the address, or it has been admitted again.
+        self.withdrawn.retain(|address| leases.has_yet_to_release(*address) && !leases.is_admitted(*address));
+
+        // This tests the previous `waiting`, so the time restarts only if nothing was waiting before.
+        if self.waiting.is_empty() {
+            self.waiting_since = now;
+        }
+        self.waiting = difference(&leases.lists().coming, &admitted).copied().collect();
+    }
+
+    /// Whether a waiting address is reserved for a node without a vote.
+    ///
+    /// A node list that descends from a restored one can take the votes of nodes that still serve. The leader does not wait
+    /// for those, and no majority of that list need have reservations for them. So each node reserves what their heartbeats
+    /// name, and waits by itself. Such a node's lease is not renewed, so the wait ends.
+    fn waits_for_non_voter(&self, now: Instant) -> bool {
+        self.reservations.any_reserved_for_non_voter(now, self.permits.voters(), &self.waiting)
+    }
+
     /// Opens and returns the waiting addresses whose whole group has permits beyond `needed`.
     fn open_waiting<G: Ord>(&mut self, needed: Instant, group_of: impl Fn(IpAddr) -> G) -> Vec<IpAddr> {
         // Usually none of them has a permit, or all have. Then the groups do not matter.
-        if self.waiting.iter().all(|address| self.permits.permit_end(*address) <= needed) {
+        if !self.waiting.iter().any(|address| self.permits.lasts_beyond(needed, *address)) {
             return Vec::new();
         }
         if self.permits.open(needed, &self.waiting) {
@@ -183,7 +225,7 @@ impl Admission {
         is_first_attempt
             && !self.own_refusal.is_empty()
             && self.own_refusal.iter().all(|address| self.reservations.is_free(address))
-            && self.permits.are_refused(now, &self.waiting)
+            && self.permits.lack_willing_majority(now, &self.waiting)
     }
 
     /// The next time at which there is something to do without news.
@@ -206,74 +248,6 @@ impl Admission {
     }
 }
 
-// This node as a voter.
-impl Quorum {
-    /// Passes a message from the peer `node` to the leases, and reserves what they grant. `tagged` is its tagged fields.
-    pub(crate) fn receive(&mut self, now: Instant, node: IpAddr, envelope: &Envelope, tagged: &[u8]) {
-        // The leases do not return their verdict on a heartbeat. It shows in the effects that they append from here on.
-        let earlier_effects = self.effects.len();
-        self.leases.handle_message(now, envelope.from, &envelope.message, &mut self.effects);
-
-        // The message may release an address that this node has refused to itself.
-        if !self.admission.own_refusal.is_empty() {
-            self.admission.has_news = true;
-        }
-
-        let reservations = &mut self.admission.reservations;
-        if let Message::Heartbeat { number, requested, ref report, .. } = envelope.message {
-            // The leases deny a heartbeat whose lists they do not know.
-            let Some(lists) = self.leases.lists_of(envelope.from, report) else { return };
-            let heartbeat = Heartbeat {
-                node,
-                incarnation: report.incarnation,
-                number,
-                length: requested,
-                lists,
-                digest: report.digest,
-                leaving_is_open: datagram::field(tagged, LEAVING_IS_OPEN_TAG).is_some(),
-            };
-
-            if self.effects[earlier_effects..].iter().any(is_grant) {
-                // The grant has not been sent yet, and takes the refused addresses along: see `refused_by`.
-                let refused = reservations.reserve(now, &heartbeat);
-                if !refused.is_empty() {
-                    self.admission.refusals.push(Refusal { heartbeat: heartbeat.id(), addresses: refused });
-                }
-            } else if !self.leases.voters().contains(&envelope.from) {
-                // A node without a vote gets no grant, but may still be serving.
-                reservations.reserve(now, &heartbeat);
-            } else {
-                // A denied heartbeat still shows which addresses its sender has given up.
-                reservations.release(now, &heartbeat);
-            }
-        } else if let Some((member, incarnation)) = envelope.message.as_death_notice()
-            && let Some(dead) = self.membership.list().get(member)
-            && self.leases.is_dead(member, incarnation)
-        {
-            reservations.death_notice(dead.address, incarnation);
-        }
-    }
-
-    /// The addresses that must be sent with a message, because it is a grant that refuses them.
-    pub(crate) fn refused_by(&self, message: &Message) -> Option<&Addresses> {
-        let &Message::Grant { incarnation, number, .. } = message else { return None };
-        let granted = HeartbeatId { incarnation, number };
-        let refusal = self.admission.refusals.iter().find(|refusal| refusal.heartbeat == granted)?;
-        Some(&refusal.addresses)
-    }
-
-    /// Forgets the refusals, once their grants have been sent.
-    pub(super) fn forget_refusals(&mut self) {
-        self.admission.refusals.clear();
-    }
-}
-
-/// Whether an effect sends a grant. One with the number 0 is a denial.
-const fn is_grant(effect: &Effect) -> bool {
-    matches!(effect, Effect::Send(_, Message::Grant { number: 1.., .. }))
-}
-
-// This node as a holder.
 impl Quorum {
     /// Appends the tagged field for [`Heartbeat::leaving_is_open`] to a heartbeat, if that holds.
     pub(crate) fn put_leaving_is_open(&self, fields: &mut Vec<u8>) {
@@ -319,7 +293,7 @@ impl Quorum {
         }
     }
 
-    /// Records that a peer has granted a heartbeat of this incarnation.
+    /// Records that a peer has granted a heartbeat of this incarnation, but has not reserved the addresses in `refused`.
     pub(crate) fn heartbeat_granted(&mut self, voter: IpAddr, number: u64, refused: Addresses) {
         self.admission.permits.granted(voter, number, refused);
         self.admission.has_news = true;
@@ -330,22 +304,13 @@ impl Quorum {
         self.admission.permits.set_voters(self.membership.list().voter_addresses().collect());
     }
 
-    /// When the fence has to close, whatever the lease allows.
+    /// When the fence has to close, whatever the lease allows. `Instant::NEVER` while no address is open.
     pub(crate) fn permits_end(&self) -> Instant {
         // A planted bug, for the simulator to find: the fence ignores the permits.
         if self.leases.plants().has(Plant::LeaseOutlastsPermit) {
             return Instant::NEVER;
         }
         self.admission.permits.deadline()
-    }
-
-    /// Ends the lease if the fence has closed because of a permit. To be called before each input.
-    pub(crate) fn expire_permits(&mut self, now: Instant) {
-        let permits_end = self.permits_end();
-        // A lease that ends no later than the permits expires by itself.
-        if now >= permits_end && self.leases.lease_end().is_some_and(|lease_end| permits_end < lease_end) {
-            self.end_lease(now, permits_end);
-        }
     }
 
     /// When [`poll_permits`](Self::poll_permits) must be called next. `Instant::START` means at once. News alone sets no
@@ -369,11 +334,12 @@ impl Quorum {
         timing: &Timing,
         group_of: impl Fn(IpAddr) -> G,
     ) -> Vec<IpAddr> {
-        // In this order: a new incarnation clears `revision`, which makes `follow_holdings` compute `waiting` again.
-        self.follow_incarnation();
-        self.follow_holdings(now);
-
         let admission = &mut self.admission;
+
+        // In this order: a new incarnation clears `revision`, which makes `follow_holdings` compute `waiting` again.
+        admission.follow_incarnation(&self.leases);
+        admission.follow_holdings(now, &self.leases);
+
         let is_due = admission.due.is_some_and(|due| now >= due);
         if !admission.has_news && !is_due {
             return Vec::new();
@@ -408,16 +374,12 @@ impl Quorum {
     ) -> Vec<IpAddr> {
         let admission = &mut self.admission;
 
-        // A permit is long enough if it leaves time for a release, or lasts as long as the lease. Permits must last
-        // strictly beyond `needed`, hence the microsecond less.
-        let just_before_lease_end = Instant(lease_end.0.saturating_sub(1));
-        let needed = (now + release_time(timing)).min(just_before_lease_end).max(now);
-
-        // One such address delays all that are waiting: see "Nodes without a vote" above.
-        let is_held_by_non_voter =
-            admission.reservations.is_held_outside(now, admission.permits.voters(), &admission.waiting);
-        let admitted =
-            if is_held_by_non_voter { Vec::new() } else { admission.open_waiting(needed, group_of) };
+        let needed = permit_needed_beyond(now, lease_end, timing);
+        let admitted = if admission.waits_for_non_voter(now) {
+            Vec::new()
+        } else {
+            admission.open_waiting(needed, group_of)
+        };
         let withdrawn = admission.withdraw_expiring(needed);
 
         // Only another heartbeat can obtain the permits that are still missing.
@@ -440,59 +402,6 @@ impl Quorum {
         }
     }
 
-    /// Starts afresh when this node has a new incarnation, or begins or ceases to need permits.
-    fn follow_incarnation(&mut self) {
-        let admission = &mut self.admission;
-        let incarnation = self.leases.needs_permits().then(|| self.leases.incarnation());
-        if incarnation == admission.enforced_incarnation {
-            return;
-        }
-
-        // What an earlier lease has left on the host stays behind the fence.
-        admission.permits.close(|_| true);
-
-        // A sole voter or a pair that becomes a majority keeps serving, under its last lease.
-        if admission.enforced_incarnation.is_none()
-            && let Some(lease_end) = self.leases.lease_end()
-        {
-            admission.permits.carry_over(self.leases.present_addresses(), lease_end);
-        }
-
-        admission.enforced_incarnation = incarnation;
-        admission.revision = None;
-        admission.waiting.clear();
-    }
-
-    /// Follows which addresses are assigned, and which can no longer answer.
-    fn follow_holdings(&mut self, now: Instant) {
-        let admission = &mut self.admission;
-        let leases = &self.leases;
-        if admission.enforced_incarnation.is_none() {
-            return;
-        }
-        let revision = Some(leases.lists_revision());
-        if admission.revision == revision {
-            return;
-        }
-        admission.revision = revision;
-        admission.has_news = true;
-
-        // An address that is being released answers until the host has removed it, so it still needs its permit.
-        let admitted = leases.admitted_addresses();
-        let mut may_answer = leases.releasing_addresses();
-        may_answer.merge(&admitted);
-        admission.permits.close_all_but(&may_answer);
-        admission
-            .withdrawn
-            .retain(|address| leases.has_yet_to_release(*address) && !leases.is_admitted(*address));
-
-        // This tests the previous `waiting`, so the time restarts only if nothing was waiting before.
-        if admission.waiting.is_empty() {
-            admission.waiting_since = now;
-        }
-        admission.waiting = difference(&leases.lists().coming, &admitted).copied().collect();
-    }
-
     /// Closes withdrawn addresses that the packet fence blocks, so that the lease need not wait for their removal.
     /// `blocked` must be sorted.
     pub(crate) fn close_blocked(&mut self, blocked: &[IpAddr]) {
@@ -508,89 +417,5 @@ impl Quorum {
     /// Whether an address has lost its permit, so that its release must not wait.
     pub(crate) fn is_withdrawn(&self, address: IpAddr) -> bool {
         self.admission.withdrawn.contains(&address)
-    }
-}
-
-// Ending the lease early.
-impl Quorum {
-    /// Ends the lease because the fence has closed at `end`, although the lease may have been renewed.
-    pub(crate) fn end_lease(&mut self, now: Instant, end: Instant) {
-        // The history counts the downtime from the logged end.
-        self.logged.lease_end = self.logged.lease_end.map(|logged| logged.min(end));
-        self.leases.end_lease(now, &mut self.effects);
-    }
-
-    /// Ends the lease, and keeps the fence closed for as long as the start-up silence.
-    ///
-    /// A node of a pair needs this to get rid of a contested address, because the guard acts only when the lease ends.
-    pub(crate) fn close_fence(&mut self, now: Instant) {
-        self.end_lease(now, now);
-        self.leases.restart_silence(now);
-        self.admission.fence_closed_at = Some(now);
-    }
-
-    /// When [`close_fence`](Self::close_fence) was called, while the fence must stay closed. The lease does not show that,
-    /// because a node of a pair has its next lease at once.
-    pub(crate) const fn fence_closed_at(&self) -> Option<Instant> {
-        self.admission.fence_closed_at
-    }
-
-    /// Lets the fence follow the lease again once the silence is over.
-    pub(crate) fn poll_closed_fence(&mut self, now: Instant) {
-        if self.admission.fence_closed_at.is_some() && now >= self.leases.silence_end() {
-            self.admission.fence_closed_at = None;
-        }
-    }
-}
-
-// Reports for the log and the status. No decision about an address is made here.
-impl Quorum {
-    /// Logs that addresses have lost their permits, and keeps that for the histories of all nodes.
-    pub(crate) fn report_withdrawal(&mut self, cx: &mut Context<'_>, addresses: Vec<IpAddr>) -> Changed {
-        let recent = &mut self.admission.lately_withdrawn;
-        recent.addresses.extend(addresses.iter().copied());
-        recent.last_at = cx.now;
-
-        cx.notice(Notice::PermitLost { addresses });
-        Changed::STATE
-    }
-
-    /// The addresses that have lost their permits lately.
-    pub(crate) const fn lately_withdrawn(&self) -> &Addresses {
-        &self.admission.lately_withdrawn.addresses
-    }
-
-    /// Logs a refusal once it has lasted, and forgets old withdrawals.
-    pub(crate) fn poll_refusals(&mut self, cx: &mut Context<'_>, timing: &Timing) -> Changed {
-        let admission = &mut self.admission;
-
-        let recent = &mut admission.lately_withdrawn;
-        let forgets_withdrawals =
-            !recent.addresses.is_empty() && cx.now.since(recent.last_at) >= WITHDRAWAL_REPORTED;
-        if forgets_withdrawals {
-            recent.addresses.clear();
-        }
-
-        let has_waited_long = !admission.waiting.is_empty()
-            && cx.now.since(admission.waiting_since) > timing.grant() + REFUSAL_GRACE;
-        let refusers =
-            if has_waited_long { admission.permits.refusers(&admission.waiting) } else { Vec::new() };
-        let is_logged = !admission.refusers.is_empty();
-        if !is_logged && let Some(&voter) = refusers.first() {
-            cx.notice(Notice::PermitRefused { addresses: admission.waiting.clone(), at: voter });
-        }
-        let refusers_changed = refusers != admission.refusers;
-        admission.refusers = refusers;
-
-        Changed::STATUS.when(refusers_changed).and(Changed::STATE.when(forgets_withdrawals))
-    }
-
-    /// A warning for the status while a logged refusal lasts.
-    pub(crate) fn refusal_warning(&self) -> Option<Warning> {
-        let Admission { waiting, refusers, .. } = &self.admission;
-        if waiting.is_empty() || refusers.is_empty() {
-            return None;
-        }
-        Some(Warning::PermitRefused { addresses: waiting.clone(), voters: refusers.clone() })
     }
 }

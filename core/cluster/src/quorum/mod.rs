@@ -5,8 +5,8 @@
 //! - [`Membership`] agrees on the *node list*, which says who the voters are. A list's *name* is its digest, and every
 //!   message carries it. Nodes with different lists do not grant each other's heartbeats.
 //!
-//! This file passes them their inputs, collects their effects, stores the node list, and logs what changes. It decides
-//! nothing about addresses itself. The rule against split brain is in the submodules:
+//! This file passes them their inputs, collects their effects and stores the node list. It decides nothing about addresses
+//! itself. The rule against split brain is in the submodules:
 //!
 //! | module | job |
 //! |---|---|
@@ -15,6 +15,7 @@
 //! | `timing`, `grant_limit` | choose how long leases last, and make the start-up silence outlast all grants |
 //! | `fence` | chooses what silences the addresses when a lease ends |
 //! | `other_clusters` | tells whether a node with another list competes for this node's addresses |
+//! | `lease_log` | logs each change of the lease and the leader once |
 //! | `stalls`, `disk_stalls` | measure delays of this process and of its disk, for the operator |
 //!
 //! The callers are in `node/`. `receiving.rs` passes messages in, and `settle.rs` polls and calls `log_changes`. Most methods
@@ -29,6 +30,7 @@ mod admission;
 pub(crate) mod disk_stalls;
 mod fence;
 mod grant_limit;
+mod lease_log;
 mod other_clusters;
 mod permits;
 mod stalls;
@@ -40,7 +42,6 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::FileError;
-use standin_base::sorted::SortedSet;
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::{Advertisement, Incoming, Membership, Routing};
 use standin_leases::message::Message;
@@ -50,6 +51,8 @@ use standin_leases::{Effect, ForeignMessage, Input, Leases, Member, Mode, Plant,
 
 use self::admission::Admission;
 use self::disk_stalls::WriteWatch;
+pub(crate) use self::lease_log::Changes;
+use self::lease_log::Logged;
 use crate::api::config::Config;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
@@ -105,52 +108,23 @@ pub(crate) struct Quorum {
     /// What the leases and the membership have requested. Always empty between inputs.
     #[cfg_attr(feature = "serde", serde(skip))]
     effects: Vec<Effect>,
+    /// Notices a write of the node list that hangs.
     list_write: WriteWatch,
+    /// The lease and the leader as of the last [`log_changes`](Self::log_changes).
     logged: Logged,
     /// An address of this node's file that the last heartbeat under another list has named. Only `other_clusters.rs` uses it.
     contested: Option<IpAddr>,
-    /// The state of the permits. The methods that use it are in `admission.rs`.
+    /// The state of the permits. The methods that use it are in `admission.rs` and its submodules.
     #[cfg_attr(feature = "serde", serde(default))]
     admission: Admission,
 }
 
-/// The state of the leases as it was last logged. It serves more than the log: `leader` and `has_unbroken_lease` answer from
-/// it, so they are only as recent as the last `log_changes`.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Logged {
-    /// The end of this node's lease. `end_lease` in `admission.rs` lowers it if the fence has closed earlier.
-    lease_end: Option<Instant>,
-    /// When this node last noticed that it had lost its lease.
-    #[cfg_attr(feature = "serde", serde(default))]
-    lease_lost: Option<Instant>,
-    leader: Option<Member>,
-    /// Whether this node is the leader.
-    leads: bool,
-    /// The nodes whose lease has expired, as far as this node knows as the leader.
-    #[cfg_attr(feature = "serde", serde(alias = "ended"))]
-    expired: SortedSet<Member>,
-    /// The last wait that has begun, until it is due to be logged a second time.
-    served_elsewhere: Option<Wait>,
-}
-
-/// This node leaves the addresses to a node that uses another list.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Wait {
-    node: IpAddr,
-    since: Instant,
-}
-
-/// How the leases have changed since they were last logged.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Changes {
-    /// When a lease has ended, if one has.
-    pub(crate) ended: Option<Instant>,
-    /// A new lease has begun.
-    pub(crate) acquired: bool,
-    /// The lease has begun or ended, or the leader has changed.
-    pub(crate) any: bool,
+/// True in production. The simulator switches permits off for most planted bugs, which they would hide.
+fn plants_allow_permits(plants: Plants) -> bool {
+    let has_no_plants = plants == Plants::default();
+    // These two make the leader assign addresses at random, in order to test the permits themselves.
+    let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
+    has_no_plants || tests_permits
 }
 
 impl Quorum {
@@ -159,6 +133,7 @@ impl Quorum {
         let Joining { own, file, stored, founders, timing, incarnation, plants, keeps_permits } = joining;
 
         let mut membership = Membership::new(own, &file.nodes, stored);
+        // These two decide whether a node without a stored list may found a cluster, and whom it must hear first.
         membership.set_new_cluster(file.new_cluster);
         membership.set_founders(founders);
         // Without beacons, a node with a stored pair cannot see that a larger cluster has replaced the pair and is serving.
@@ -170,11 +145,7 @@ impl Quorum {
         // In a pair, an assigned address then waits until `beacons/partner.rs` admits it.
         leases.require_admission();
 
-        // Production always requires permits. The simulator switches them off for most planted bugs, which they would hide.
-        let has_no_plants = plants == Plants::default();
-        // These two make the leader assign addresses at random, in order to test the permits themselves.
-        let tests_permits = plants.has(Plant::RecklessLeader) || plants.has(Plant::LeaseOutlastsPermit);
-        if has_no_plants || tests_permits || keeps_permits {
+        if plants_allow_permits(plants) || keeps_permits {
             leases.require_permits();
         }
 
@@ -222,11 +193,13 @@ impl Quorum {
         self.membership.set_retained(peers.demoting());
         self.membership.set_new_cluster(file.new_cluster);
         if file.beacons {
+            // Beacons make the wait unnecessary that `require_contact` may have begun in `new`.
             self.membership.waive_contact();
         }
 
         self.membership.poll(cx.now, &mut self.leases, &mut self.effects);
 
+        // Log whom a change waits for: nodes that a new cluster has not heard yet, or one whose file has other `nodes`.
         if let Some(nodes) = self.membership.take_missing_founders(cx.now, &self.leases) {
             cx.notice(Notice::FoundingWaits { nodes });
         }
@@ -247,7 +220,10 @@ impl Quorum {
     pub(crate) fn pass_to_membership(&mut self, now: Instant, incoming: Incoming<'_>) -> Routing {
         self.membership.receive(now, incoming, &mut self.leases, &mut self.effects)
     }
+}
 
+// Nodes that use another list. They share no majority with this node, so it must not serve while they may.
+impl Quorum {
     /// Handles a message from a node that uses another list, and returns the reply.
     pub(crate) fn handle_foreign_message(
         &mut self,
@@ -255,146 +231,70 @@ impl Quorum {
         sender: IpAddr,
         foreign: ForeignMessage<'_>,
     ) -> Option<Message> {
-        let was_waiting = self.leases.defers_to_foreign_list(cx.now);
+        let was_standing_back = self.is_standing_back(cx.now);
         let reply = self.leases.handle_foreign(cx.now, foreign, &mut self.effects);
-        if !was_waiting {
+        if !was_standing_back {
             self.log_wait(cx, sender);
         }
         reply
     }
 
     /// Leaves all addresses to another node for a moment. The caller repeats this for as long as that node may serve.
-    ///
-    /// To stand back, to wait and to defer (`defers_to_foreign_list`) all mean this one state of the leases.
     pub(crate) fn stand_back(&mut self, cx: &mut Context<'_>, node: IpAddr) {
-        let was_waiting = self.leases.defers_to_foreign_list(cx.now);
+        let was_standing_back = self.is_standing_back(cx.now);
         self.leases.stand_back(cx.now, &mut self.effects);
-        if !was_waiting {
+        if !was_standing_back {
             self.log_wait(cx, node);
         }
     }
 
     /// Logs that this node has begun to leave the addresses to `node`, if it has.
     fn log_wait(&mut self, cx: &mut Context<'_>, node: IpAddr) {
-        if self.leases.defers_to_foreign_list(cx.now) {
-            cx.notice(Notice::ServedElsewhere { at: node });
-            self.logged.served_elsewhere = Some(Wait { node, since: cx.now });
+        if self.is_standing_back(cx.now) {
+            self.logged.log_wait(cx, node);
         }
+    }
+
+    /// Whether this node leaves all addresses to a node that uses another list. The log calls that waiting.
+    fn is_standing_back(&self, now: Instant) -> bool {
+        self.leases.defers_to_foreign_list(now)
     }
 
     /// Whether this node has begun to wait for nodes with another list, and has not logged that again.
     pub(crate) const fn has_begun_to_wait(&self) -> bool {
-        self.logged.served_elsewhere.is_some()
+        self.logged.has_wait_to_repeat()
     }
 
     /// Logs once more that this node waits for nodes with another list, if it still does after `grace`.
     pub(crate) fn repeat_served_elsewhere(&mut self, cx: &mut Context<'_>, grace: Duration) {
-        let Some(wait) = self.logged.served_elsewhere else { return };
-        if cx.now.since(wait.since) < grace {
-            return;
-        }
-
-        self.logged.served_elsewhere = None;
-        if self.leases.defers_to_foreign_list(cx.now) {
-            cx.notice(Notice::ServedElsewhere { at: wait.node });
+        if let Some(node) = self.logged.take_wait_after(cx.now, grace)
+            && self.is_standing_back(cx.now)
+        {
+            cx.notice(Notice::ServedElsewhere { at: node });
         }
     }
+}
 
+// The lease and the leader, as last logged.
+impl Quorum {
     /// Whether this node has a lease, and has not just found the last one expired. In that case the fence has closed in between.
     pub(crate) fn has_unbroken_lease(&self, now: Instant) -> bool {
-        self.leases.lease_end().is_some() && self.logged.lease_lost != Some(now)
+        self.leases.lease_end().is_some() && !self.logged.has_lost_lease_at(now)
     }
 
     /// Logs what has changed about the lease and the leader since the last call.
     pub(crate) fn log_changes(&mut self, cx: &mut Context<'_>) -> Changes {
-        let mut changes = self.log_own_lease(cx);
-        if self.log_leader(cx) {
-            changes.any = true;
-        }
-        self.log_expired_peers(cx);
-        changes
+        self.logged.log_changes(cx, &self.leases, self.membership.list())
     }
 
-    /// Logs that this node has lost or acquired its lease, or both.
-    fn log_own_lease(&mut self, cx: &mut Context<'_>) -> Changes {
-        let previous_end = self.logged.lease_end;
-        let current_end = self.leases.lease_end();
-        self.logged.lease_end = current_end;
-
-        let ended = match (previous_end, current_end) {
-            (Some(previous), None) => Some(previous.min(cx.now)),
-            // A node of a pair gets its next lease in the same input in which the last one ends.
-            (Some(previous), Some(current)) if current != previous && previous <= cx.now => Some(previous),
-            _ => None,
-        };
-        let lost = ended.is_some();
-        if lost {
-            self.logged.lease_lost = Some(cx.now);
-            cx.notice(Notice::LeaseLost);
-        }
-
-        let acquired = current_end.is_some() && (previous_end.is_none() || lost);
-        if acquired {
-            cx.notice(Notice::LeaseAcquired);
-        }
-
-        Changes { ended, acquired, any: lost || acquired }
-    }
-
-    /// Logs an election of this node, and a change of the leader. Returns whether the leader has changed.
-    fn log_leader(&mut self, cx: &mut Context<'_>) -> bool {
-        let leads = self.leases.leads();
-        if leads && !self.logged.leads {
-            cx.notice(Notice::Elected);
-        }
-        self.logged.leads = leads;
-
-        // A node without a lease cannot know who leads.
-        let leader = if self.leases.lease_end().is_some() { self.leases.leader() } else { None };
-        let previous = self.logged.leader;
-        if leader == previous {
-            return false;
-        }
-
-        self.logged.leader = leader;
-        cx.notice(Notice::LeaderChanged {
-            from: previous.map(|member| member.0),
-            to: leader.map(|member| member.0),
-            at: leader.and_then(|member| self.membership.list().get(member)).map(|entry| entry.address),
-        });
-        true
-    }
-
-    /// Logs each expiry of another node's lease once.
-    fn log_expired_peers(&mut self, cx: &mut Context<'_>) {
-        let leases = &self.leases;
-        self.logged.expired.retain(|member| leases.is_expired(*member));
-
-        for member in leases.others() {
-            // A node that has never been heard has lost nothing.
-            if !leases.is_expired(member) || !leases.has_seen(member) {
-                continue;
-            }
-            let is_new = self.logged.expired.insert(member);
-            if is_new && let Some(entry) = self.membership.list().get(member) {
-                cx.notice(Notice::LeaseEnded { node: member.0, at: entry.address });
-            }
-        }
-    }
-
-    /// The leader, as far as this node can know: without a lease it cannot.
+    /// The leader as of the last [`log_changes`](Self::log_changes). A node without a lease knows none.
     pub(crate) const fn leader(&self) -> Option<Member> {
-        self.logged.leader
+        self.logged.leader()
     }
+}
 
-    /// Takes this node's number and the list's name from the list that the membership now uses.
-    pub(crate) fn adopt_list(&mut self, own: IpAddr) -> Changed {
-        self.me = self.membership.list().find(own).expect("a node only uses lists that name it");
-        self.list_name = self.membership.list().name();
-        self.follow_voters();
-        Changed::STATUS
-    }
-
+// The queue of effects.
+impl Quorum {
     #[inline]
     pub(crate) const fn has_effects(&self) -> bool {
         !self.effects.is_empty()
@@ -418,6 +318,17 @@ impl Quorum {
     pub(crate) const fn for_placement(&mut self) -> PlacementParts<'_> {
         PlacementParts { leases: &mut self.leases, membership: &self.membership, effects: &mut self.effects }
     }
+}
+
+// Changing and storing the node list.
+impl Quorum {
+    /// Takes this node's number and the list's name from the list that the membership now uses.
+    pub(crate) fn adopt_list(&mut self, own: IpAddr) -> Changed {
+        self.me = self.membership.list().find(own).expect("a node only uses lists that name it");
+        self.list_name = self.membership.list().name();
+        self.follow_voters();
+        Changed::STATUS
+    }
 
     /// Starts to write a node list to disk.
     pub(crate) fn store_list(&mut self, cx: &mut Context<'_>, list: &NodeList) {
@@ -438,7 +349,8 @@ impl Quorum {
             Ok(()) => self.membership.stored(cx.now, name, &mut self.leases, &mut self.effects),
             Err(error) => {
                 // Only the first of several failures in a row is logged: `store_failed` sets the flag afterwards.
-                if !self.membership.advertisement().storage_failed {
+                let has_failed_before = self.membership.advertisement().storage_failed;
+                if !has_failed_before {
                     cx.notice(Notice::NodesNotStored { error });
                 }
                 self.membership.store_failed(cx.now, name, &mut self.leases, &mut self.effects);
@@ -447,11 +359,26 @@ impl Quorum {
         Changed::STATE
     }
 
+    /// Logs a write of the node list that takes too long.
+    #[inline]
+    pub(crate) fn poll_list_write(&mut self, cx: &mut Context<'_>) {
+        self.list_write.poll(cx);
+    }
+
+    /// Whether the list has changed since the last call.
+    #[inline]
+    pub(crate) fn take_list_changed(&mut self) -> bool {
+        self.membership.take_changed()
+    }
+
     /// Forces a quorum at the operator's command, who vouches that the missing voters are not serving.
     pub(crate) fn force_list(&mut self, now: Instant, unix_seconds: u64) {
         self.membership.force(now, unix_seconds, &mut self.leases, &mut self.effects);
     }
+}
 
+// Shutdown, checks and accessors.
+impl Quorum {
     /// Gives up this node's assignment for good, because the daemon is about to exit.
     pub(crate) fn retire(&mut self, now: Instant) {
         self.leases.retire(now, &mut self.effects);
@@ -482,18 +409,6 @@ impl Quorum {
         assert!(self.effects.is_empty(), "the leases' effects are carried out within their input");
     }
 
-    /// Logs a write of the node list that takes too long.
-    #[inline]
-    pub(crate) fn poll_list_write(&mut self, cx: &mut Context<'_>) {
-        self.list_write.poll(cx);
-    }
-
-    /// Whether the list has changed since the last call.
-    #[inline]
-    pub(crate) fn take_list_changed(&mut self) -> bool {
-        self.membership.take_changed()
-    }
-
     #[inline]
     pub(crate) const fn leases(&self) -> &Leases {
         &self.leases
@@ -522,13 +437,6 @@ impl Quorum {
     #[inline]
     pub(crate) const fn list_name(&self) -> u64 {
         self.list_name
-    }
-}
-
-impl Changes {
-    /// What the rest of the node has to refresh.
-    pub(crate) const fn changed(self) -> Changed {
-        Changed::STATUS.when(self.any)
     }
 }
 

@@ -8,8 +8,9 @@
 //! `Message::ServedElsewhere` is the warning that nodes with another list are serving; `by_sender` says that its sender is
 //! one of them, and does not merely pass it on. `node/sending.rs` appends `served_field` to this node's own warnings.
 //!
-//! A heartbeat's `Lists` have the sender's assigned addresses in `holds`, and a rank other than `Rank::None` for each address
-//! that it offers. The *file* is this node's configuration. A list is *committed* once a cluster has agreed on it.
+//! A heartbeat's `Lists` have the sender's assigned addresses in `holds`. The *file* is this node's configuration. A node list
+//! is *committed* once a cluster has agreed on it. The only state here is `Quorum::contested`: an address of the file that the
+//! last heartbeat under another list has held or offered.
 
 use core::net::{IpAddr, Ipv6Addr};
 
@@ -57,8 +58,7 @@ impl Quorum {
     /// Judges the lists of a heartbeat, and remembers the address to name in a reply.
     fn heartbeat_concerns_own_addresses(&mut self, lists: &Lists, file: &Config) -> bool {
         let held = own_addresses(file).find(|address| lists.holds.contains(address));
-        self.contested =
-            held.or_else(|| own_addresses(file).find(|address| lists.rank(*address) != Rank::None));
+        self.contested = held.or_else(|| own_addresses(file).find(|address| is_offered(lists, *address)));
 
         // A sender that holds nothing yet may be about to acquire this node's addresses.
         held.is_some() || lists.holds.is_empty()
@@ -74,6 +74,11 @@ impl Quorum {
             None => [0; 16],
         }
     }
+}
+
+/// Whether the sender of a heartbeat is willing to serve an address.
+fn is_offered(lists: &Lists, address: IpAddr) -> bool {
+    lists.rank(address) != Rank::None
 }
 
 /// Decodes another node's [`Quorum::served_field`].

@@ -34,8 +34,8 @@
 //!
 //! # What this relies on
 //!
-//! The only caller is `admission.rs`, which passes in each heartbeat and grant, and acts on the results. Nothing here sends a
-//! message or touches an address. Nodes are identified by their own IP addresses.
+//! Only `admission.rs` and its submodules call this. They pass in each heartbeat and grant, and act on the results. Nothing here
+//! sends a message or touches an address. Nodes are identified by their own IP addresses.
 //!
 //! - `is_same_daemon` compares two incarnations. A daemon's first is the time of day in microseconds, so close ones belong to
 //!   one process.
@@ -148,7 +148,7 @@ pub(super) struct Reservations {
 impl Reservations {
     /// Ends the sender's reservation of the addresses that a heartbeat omits. The heartbeat need not be granted.
     pub(super) fn release(&mut self, now: Instant, heartbeat: &Heartbeat<'_>) {
-        let Some(reservation) = self.of_sender(heartbeat) else { return };
+        let Some(reservation) = self.reservation_of_sender(heartbeat) else { return };
 
         // An overtaken heartbeat may omit an address that its sender has acquired since.
         if heartbeat.id() <= reservation.newest {
@@ -166,13 +166,13 @@ impl Reservations {
 
     /// Reserves what a heartbeat names, as far as it is free. Returns the named addresses that this voter refuses.
     ///
-    /// The caller has granted the heartbeat, or its sender is a node [without a vote](super::admission).
+    /// The caller has granted the heartbeat, or its sender is a node without a vote, which gets no grant but may still serve.
     pub(super) fn reserve(&mut self, now: Instant, heartbeat: &Heartbeat<'_>) -> Addresses {
         // This also updates `newest` and `arrived`, on which the steps below depend.
         self.release(now, heartbeat);
 
         // Usually the heartbeat names exactly what is already reserved for its sender.
-        if let Some(reservation) = self.of_sender(heartbeat)
+        if let Some(reservation) = self.reservation_of_sender(heartbeat)
             && reservation.is_running(now)
             && reservation.digest == Some(heartbeat.digest)
         {
@@ -210,7 +210,12 @@ impl Reservations {
     }
 
     /// Whether any of these addresses is reserved for a node that is not among the `voters`.
-    pub(super) fn is_held_outside(&self, now: Instant, voters: &[IpAddr], addresses: &[IpAddr]) -> bool {
+    pub(super) fn any_reserved_for_non_voter(
+        &self,
+        now: Instant,
+        voters: &[IpAddr],
+        addresses: &[IpAddr],
+    ) -> bool {
         self.by_node
             .iter()
             .filter(|(node, _)| !voters.contains(node))
@@ -225,7 +230,7 @@ impl Reservations {
     }
 
     /// The reservation of the daemon that has sent a heartbeat.
-    fn of_sender(&mut self, heartbeat: &Heartbeat<'_>) -> Option<&mut Reservation> {
+    fn reservation_of_sender(&mut self, heartbeat: &Heartbeat<'_>) -> Option<&mut Reservation> {
         let reservations = self.by_node.get_mut(&heartbeat.node)?;
         reservations.iter_mut().find(|reservation| reservation.belongs_to(heartbeat.incarnation))
     }
@@ -315,7 +320,7 @@ impl Permits {
     /// Records a heartbeat that this node sends. What it omits must be silent by now.
     pub(super) fn send(&mut self, now: Instant, heartbeat: &Heartbeat<'_>, fence_delay: Duration) {
         // The fence may close late, so its deadline is earlier than the time for which the voters reserve.
-        let end = now + Duration(heartbeat.length.0.saturating_sub(fence_delay.0));
+        let end = now + (heartbeat.length - fence_delay);
         self.sent.push_front(SentHeartbeat { number: heartbeat.number, end });
         self.sent.truncate(SENT_MAX);
 
@@ -328,7 +333,8 @@ impl Permits {
         // The voters release what this heartbeat omits, so earlier grants must never count for those addresses again.
         let named = heartbeat.named();
         self.close_all_but(&named);
-        if !self.named_since.keys().eq(&named) {
+        let names_same_addresses = self.named_since.keys().eq(&named);
+        if !names_same_addresses {
             self.named_since = named
                 .into_iter()
                 .map(|address| (address, self.named_since.get(&address).copied().unwrap_or(heartbeat.number)))
@@ -360,6 +366,11 @@ impl Permits {
         // The permit rests on the majority whose grants last longest, and ends with the first of those.
         ends.sort_unstable();
         ends.into_iter().nth_back(self.majority() - 1).unwrap_or(Instant::START)
+    }
+
+    /// Whether an address has a permit that lasts beyond `needed`.
+    pub(super) fn lasts_beyond(&self, needed: Instant, address: IpAddr) -> bool {
+        self.permit_end(address) > needed
     }
 
     /// Opens all of these addresses if all their permits last beyond `needed`, and otherwise none. Returns whether it has.
@@ -395,11 +406,12 @@ impl Permits {
     /// Whether the same majority has reserved all open addresses until `wanted`. That is the usual case, and checking it
     /// does not visit each address.
     fn one_majority_covers_all(&self, wanted: Instant) -> bool {
-        // A grant for the current lists covers every open address that it does not refuse. Without lists, no grant counts.
-        let lists_since = self.current_lists.map_or(u64::MAX, |lists| lists.first_heartbeat);
+        let Some(lists) = self.current_lists else { return false };
+
+        // A grant for the current lists covers every open address that it does not refuse.
         let covering = self
             .grants_of_voters()
-            .filter(|grant| grant.number >= lists_since && grant.end >= wanted)
+            .filter(|grant| grant.number >= lists.first_heartbeat && grant.end >= wanted)
             .filter(|grant| !grant.refused.iter().any(|address| self.is_open(*address)));
         covering.count() >= self.majority()
     }
@@ -424,18 +436,18 @@ impl Permits {
         self.open.contains(&address)
     }
 
-    /// When the fence has to close.
+    /// When the fence has to close. With no open address that is [`Instant::NEVER`].
     pub(super) const fn deadline(&self) -> Instant {
         if self.open.is_empty() { Instant::NEVER } else { self.open_until }
     }
 
     /// The open addresses whose permits do not last beyond `needed`.
     pub(super) fn expiring(&self, needed: Instant) -> Vec<IpAddr> {
-        self.open.iter().copied().filter(|address| self.permit_end(*address) <= needed).collect()
+        self.open.iter().copied().filter(|address| !self.lasts_beyond(needed, *address)).collect()
     }
 
     /// Whether so many voters have refused some of these addresses, or have stopped granting, that the others are no majority.
-    pub(super) fn are_refused(&self, now: Instant, addresses: &[IpAddr]) -> bool {
+    pub(super) fn lack_willing_majority(&self, now: Instant, addresses: &[IpAddr]) -> bool {
         let willing =
             self.grants_of_voters().filter(|grant| now < grant.end && !grant.refuses_any(addresses));
         willing.count() < self.majority()

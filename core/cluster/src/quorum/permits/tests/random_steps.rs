@@ -4,8 +4,6 @@
 //! Messages are lost, delayed and repeated, daemons restart, clocks drift, and the voters may change. Beyond the proofs, a
 //! sole voter serves without permits and then gets more voters.
 //!
-//! Chances are in millionths.
-//!
 //! From `tests.rs` come `Sent` (a heartbeat that owns its lists), `LONGEST` (the longest length that one requests), `FENCE`
 //! (how late a fence may close), `at` (milliseconds as an instant) and `host` (a number as an IP address). `Node` stands in
 //! for `admission.rs` and the leases. `permits.rs` defines the terms.
@@ -20,6 +18,9 @@ use super::*;
 const ADDRESSES: [u8; 2] = [100, 101];
 /// The length of a run.
 const STEPS: usize = 3_000;
+/// Units for `Rng::chance`, which takes millionths.
+const PERCENT: u32 = 10_000;
+const PER_MILLE: u32 = 1_000;
 
 /// Whether the voters change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -142,7 +143,7 @@ impl Node {
 
     /// Replaces `last` with a random next heartbeat.
     fn draw_heartbeat(&mut self, rng: &mut Rng) {
-        if rng.chance(200_000) {
+        if rng.chance(20 * PERCENT) {
             self.last.lists = Lists::default();
             for address in ADDRESSES.map(host) {
                 match rng.below(4) {
@@ -152,13 +153,13 @@ impl Node {
                 }
             }
         }
-        if rng.chance(50_000) {
+        if rng.chance(5 * PERCENT) {
             self.last.incarnation += 1;
         }
         self.last.number += 1;
-        self.last.leaving_is_open = rng.chance(300_000);
+        self.last.leaving_is_open = rng.chance(30 * PERCENT);
         // A short request after a long one must not shorten a reservation.
-        self.last.length = if rng.chance(300_000) { FENCE.times(3) } else { LONGEST };
+        self.last.length = if rng.chance(30 * PERCENT) { FENCE.times(3) } else { LONGEST };
     }
 
     /// Sends a random heartbeat. Returns it if it goes to the network.
@@ -184,7 +185,7 @@ impl Node {
         let refused = self.reservations.reserve(now, &self.last.heartbeat());
         self.granted(now, self.last.node, self.last.number, refused);
         self.added = self.last.lists.holds.clone();
-        self.lease_end = now + Duration(self.last.length.0 - FENCE.0);
+        self.lease_end = now + (self.last.length - FENCE);
     }
 
     /// Handles a packet, and returns the reply. A node that `denies` neither adopts a list nor grants a heartbeat.
@@ -378,14 +379,14 @@ impl World {
         let node = &mut self.nodes[actor];
         let now = node.clock(self.time);
         if let Some(packet) = arrival {
-            let denies = self.rng.chance(100_000);
+            let denies = self.rng.chance(10 * PERCENT);
             return node.receive(now, packet, denies);
         }
 
         // An idle network leaves every step to the nodes, so a sole voter would restart before its silence ends.
-        let restart_chance = if node.needs_permits() { 15_000 } else { 2_000 };
+        let restart_chance = if node.needs_permits() { 15 * PER_MILLE } else { 2 * PER_MILLE };
         if self.rng.chance(restart_chance) {
-            let has_guard = self.rng.chance(500_000);
+            let has_guard = self.rng.chance(50 * PERCENT);
             return node.restart(now, has_guard);
         }
 
@@ -401,7 +402,7 @@ impl World {
         }
 
         for to in 0..self.hosts() {
-            if self.rng.chance(850_000) {
+            if self.rng.chance(85 * PERCENT) {
                 self.network.push(Packet { to, list: list.clone(), message: message.clone() });
             }
         }
@@ -430,7 +431,7 @@ impl World {
         node.activate(list);
 
         // If it stalls now, its addresses depend on the deadline that they had under the previous list.
-        if self.rng.chance(500_000) {
+        if self.rng.chance(50 * PERCENT) {
             node.stalled_until = now + LONGEST.times(2);
         }
     }
