@@ -12,12 +12,15 @@
 //!
 //! An address that returns to the node that released it has had an outage, which is recorded like a move.
 //!
-//! The callers are `history/` in `core/cluster` and `moves/` in `core/ctdb`. They implement `Evidence`, through which this
-//! file reads their state. From `reason.rs` come `Obstacle` (what keeps a node from serving) and `Reason` (the explanation of
-//! a whole move). A `Member` is a node's number.
+//! This file keeps the holders, and takes each move through those states. An address has at most one incomplete move, either
+//! pending or parked. `Pending` (`history/pending.rs`) tracks the cause of one such move, and makes its entry at the end.
 //!
-//! A *group* is a set of addresses that stay on one node. A *claim* asks a cloud provider to route an address to its holder.
-//! A *repair* puts an address right on the same host; the machine reports it with `History::push`.
+//! The callers are `history/` in `core/cluster` and `moves/` in `core/ctdb`. They implement [`Evidence`], through which the
+//! history reads their state. A `Member` is a node's number. A *group* is a set of addresses that stay on one node. A *claim*
+//! asks a cloud provider to route an address to its holder. A *repair* puts an address right on the same host.
+
+mod inference;
+mod pending;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -27,17 +30,9 @@ use standin_base::address_map::AddressMap;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
+use self::pending::{Ending, Pending, SETTLE_TIME};
 use super::reason::{Obstacle, Reason};
 use crate::Member;
-
-/// A move is complete after this long without another change.
-const SETTLED: Duration = Duration::from_secs(2);
-/// A move stays pending for this long if its address is on no node, but may be about to be claimed at a provider.
-const CLAIMED_WITHIN: Duration = Duration::from_secs(60);
-/// For this long after a node has become eligible, addresses move to it for that reason.
-const FAILBACK_WINDOW: Duration = Duration::from_secs(60);
-/// For this long after a reload, addresses move because of it.
-const RELOAD_WINDOW: Duration = Duration::from_secs(5);
 
 /// Where an address has been seen.
 #[derive(Clone, Copy, Debug)]
@@ -99,7 +94,7 @@ pub trait Evidence {
 
     /// How long after releasing an address a node may report why. A later obstacle is not the cause.
     fn report_delay(&self) -> Duration {
-        SETTLED
+        SETTLE_TIME
     }
 }
 
@@ -141,168 +136,13 @@ pub struct Move {
     pub stage: MoveStage,
 }
 
-/// A move that is not complete yet. It has no destination: that is the address's entry in `History::holders` when it ends.
-///
-/// Three parts of it change independently:
-///
-/// - The cause. With no `obstacle` and not `unhindered`, it is undecided. After `Evidence::report_delay`,
-///   `adopt_late_obstacle` sets one of the two. `refine` may replace a vague obstacle, and `History::backdate` any.
-/// - `released` is set once, by `confirm_release`. It matters only if the address returns to `from`.
-/// - `stage` is `Final` until the move is parked, and `Resolved` from then on. `Provisional` is only in the copy that
-///   `History::park` records, and `History::finish` turns `Resolved` into `Withdrawn` if nothing was interrupted.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Pending {
-    /// When the address left `from`.
-    began: Instant,
-    /// When its holder last changed.
-    changed: Instant,
-    /// The former holder.
-    from: Option<Member>,
-    /// `from` is known only from an earlier run of this daemon, so the move happened while it was not running.
-    unobserved: bool,
-    /// What kept the holder from serving the address when it left.
-    obstacle: Option<Obstacle>,
-    /// The other address of its group to which the obstacle applied.
-    #[cfg_attr(feature = "serde", serde(default))]
-    culprit: Option<IpAddr>,
-    /// The node to which an operator moved the address, if it went there.
-    manual: Option<Member>,
-    /// `from` has certainly released the address, and has not only fallen silent.
-    released: bool,
-    /// No obstacle was reported within [`Evidence::report_delay`].
-    unhindered: bool,
-    /// [`MoveStage::Resolved`] once a provisional entry has been made.
-    stage: MoveStage,
-}
-
-impl Pending {
-    const fn new(now: Instant, from: Option<Member>, obstacle: Option<Obstacle>) -> Self {
-        Self {
-            began: now,
-            changed: now,
-            from,
-            unobserved: false,
-            obstacle,
-            culprit: None,
-            manual: None,
-            released: false,
-            unhindered: false,
-            stage: MoveStage::Final,
-        }
-    }
-
-    /// Notes that `node` certainly does not have the address, which matters if the address has left that node.
-    fn confirm_release(&mut self, node: Member) {
-        if self.from == Some(node) {
-            self.released = true;
-        }
-    }
-
-    /// What keeps `from` from serving the address now, if that may be why the address left.
-    fn later_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
-        if self.unhindered {
-            return None;
-        }
-        let obstacle = evidence.obstacle(self.from?, address)?;
-
-        // A node reports its shutdown no later than the releases that it causes. So a shutdown that appears only after a manual
-        // move was not the cause.
-        let is_manual = self.obstacle.is_none() && self.manual.is_some() && self.manual != self.from;
-        if is_manual && obstacle == Obstacle::ShuttingDown {
-            return None;
-        }
-        Some(obstacle)
-    }
-
-    /// The most precise known cause: the obstacle from when the address left, or one that `from` has reported since.
-    fn best_obstacle(&self, address: IpAddr, evidence: &dyn Evidence) -> Option<Obstacle> {
-        match (&self.obstacle, self.later_obstacle(address, evidence)) {
-            // A node that hands its addresses over and then falls silent has exited.
-            (Some(Obstacle::Unknown), Some(Obstacle::Lost { .. })) => Some(Obstacle::ShuttingDown),
-            (Some(earlier), Some(later)) if explains(&later, earlier) => Some(later),
-            (Some(earlier), _) => Some(earlier.clone()),
-            (None, later) => later,
-        }
-    }
-
-    /// Looks for a cause once `from` has had the time to report one. If there is none by then, no later obstacle counts.
-    fn adopt_late_obstacle(&mut self, now: Instant, address: IpAddr, evidence: &dyn Evidence) {
-        let is_undecided = self.obstacle.is_none() && !self.unhindered;
-        if is_undecided && now.since(self.began) >= evidence.report_delay() {
-            self.obstacle = self.later_obstacle(address, evidence);
-            self.unhindered = self.obstacle.is_none();
-            self.find_culprit(address, evidence);
-        }
-    }
-
-    /// Replaces a vague obstacle as soon as its details are reported: the fault may be repaired before the move is complete.
-    fn refine(&mut self, address: IpAddr, evidence: &dyn Evidence) {
-        let is_vague = matches!(
-            self.obstacle,
-            Some(Obstacle::Unknown | Obstacle::Unhealthy { check: None } | Obstacle::KernelRefused)
-        );
-        if is_vague {
-            self.obstacle = self.best_obstacle(address, evidence);
-        }
-    }
-
-    /// Sets `culprit` to match the present `obstacle`, so it must be called after that is set.
-    fn find_culprit(&mut self, address: IpAddr, evidence: &dyn Evidence) {
-        self.culprit = match self.from {
-            Some(from) if self.obstacle.is_some() => evidence.culprit(from, address),
-            _ => None,
-        };
-    }
-
-    /// Whether the address has been with `holder`, or on no node, for long enough to complete the move.
-    fn is_settled(
-        &self,
-        now: Instant,
-        address: IpAddr,
-        holder: Option<Member>,
-        evidence: &dyn Evidence,
-    ) -> bool {
-        let unchanged_for = now.since(self.changed);
-        if holder.is_some() {
-            return unchanged_for >= SETTLED;
-        }
-
-        // The next holder may be waiting for the former one to release the address, or for its claim at the provider.
-        if unchanged_for < SETTLED + evidence.release_time(address) {
-            return false;
-        }
-        unchanged_for >= CLAIMED_WITHIN || !evidence.may_be_claimed(address)
-    }
-}
-
-/// Whether the obstacle that a node has reported `later` gives the details of the `earlier` one, and is not a new fault.
-const fn explains(later: &Obstacle, earlier: &Obstacle) -> bool {
-    matches!(
-        (earlier, later),
-        (Obstacle::Unknown, _)
-            | (Obstacle::Unhealthy { check: None }, Obstacle::Unhealthy { .. } | Obstacle::NoLink { .. })
-            | (Obstacle::Unclaimed, Obstacle::ClaimRefused { .. })
-            | (
-                Obstacle::KernelRefused,
-                Obstacle::ClaimRefused { .. }
-                    | Obstacle::NoLink { .. }
-                    | Obstacle::Unreachable { .. }
-                    | Obstacle::RoutesFailed
-                    | Obstacle::EndpointDown
-                    | Obstacle::AnnouncementsDropped
-                    | Obstacle::CheckDown { .. }
-            )
-    )
-}
-
 /// The holders of all addresses, and the moves in progress.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct History {
     /// The last observed holder of each address.
     holders: AddressMap<Option<Member>>,
-    /// Addresses whose holder is known only from an earlier run. `resume` fills this, and `observe` removes each.
+    /// Addresses whose holder is known only from an earlier run of the daemon. `resume` fills this, and `observe` removes each.
     stale: BTreeSet<IpAddr>,
     /// Moves that wait for their address to settle.
     pending: AddressMap<Pending>,
@@ -342,12 +182,11 @@ impl History {
     pub fn push(&mut self, complete: Move) {
         // A peer may have seen the end of the same repair as a release without a cause, which must not get a second entry.
         let address = complete.address;
-        if matches!(complete.reason, Reason::Restored { .. })
-            && self.holder(address) == complete.to
+        let is_restored_in_place =
+            matches!(complete.reason, Reason::Restored { .. }) && self.holder(address) == complete.to;
+        if is_restored_in_place
             && let Some(pending) = self.pending.get(&address)
-            && pending.from == complete.to
-            && pending.obstacle.is_none()
-            && !pending.unobserved
+            && pending.is_unexplained_release_by(complete.to)
         {
             self.pending.remove(&address);
         }
@@ -374,20 +213,18 @@ impl History {
             self.finish(now, address, earlier, from, evidence);
         }
 
-        let obstacle = from.and_then(|from| evidence.obstacle(from, address));
-        let mut new = Pending::new(now, from, obstacle);
         // If this node is the new holder, it has taken part in the move, and knows its reason.
-        new.unobserved = was_stale && !is_local;
-        new.find_culprit(address, evidence);
+        let is_from_before_restart = was_stale && !is_local;
+        let new_move = Pending::begin(now, address, from, is_from_before_restart, evidence);
 
         // The new holder may stop asking for the address before the move is complete, so its request is noted now.
-        let manual = self.account_for_manual_move(address, holder, evidence);
+        let manual_target = self.account_for_manual_move(address, holder, evidence);
 
         // If the address was on no node, this change continues the move that is pending or parked.
         let parked = self.parked.remove(&address);
-        let pending = self.pending.get_or_insert_with(address, || parked.unwrap_or(new));
-        pending.changed = now;
-        pending.manual = manual.or(pending.manual);
+        let pending = self.pending.get_or_insert_with(address, || parked.unwrap_or(new_move));
+        pending.restart_settling(now);
+        pending.note_manual_target(manual_target);
     }
 
     /// The holder that was last observed.
@@ -418,12 +255,9 @@ impl History {
         }
         let Some(pending) = self.pending.get_mut(&address) else { return false };
 
-        // The first sighting since the start contradicts the stored holder, and is too recent to have been confirmed.
-        let is_doubtful = pending.unobserved
-            && pending.from != Some(node)
-            && now.since(pending.changed) < evidence.report_delay();
+        let is_doubtful = pending.is_unconfirmed_first_sighting(now, node, evidence);
         if is_doubtful {
-            pending.changed = now;
+            pending.restart_settling(now);
             self.holders.insert(address, None);
         }
         is_doubtful
@@ -465,12 +299,9 @@ impl History {
     /// Notes that a node which has just released an address had stopped serving it earlier: `since` then, for this `cause`.
     pub fn backdate(&mut self, address: IpAddr, node: Member, since: Instant, cause: &Obstacle) {
         if let Some(pending) = self.pending.get_mut(&address)
-            && pending.from == Some(node)
+            && pending.has_left(node)
         {
-            pending.began = pending.began.min(since);
-            pending.obstacle = Some(cause.clone());
-            // The new cause is the node's own, not that of another address of the group.
-            pending.culprit = None;
+            pending.backdate(since, cause);
         }
     }
 
@@ -481,8 +312,7 @@ impl History {
         }
 
         for pending in self.pending.values_mut().chain(self.parked.values_mut()) {
-            pending.from = pending.from.map(&new_number);
-            pending.manual = pending.manual.map(&new_number);
+            pending.renumber(&new_number);
         }
 
         for complete in &mut self.complete {
@@ -500,12 +330,12 @@ impl History {
     pub fn unserved_since(&self) -> Option<Instant> {
         let incomplete = self.pending.iter().chain(&self.parked);
         let unserved = incomplete.filter(|(address, _)| self.holder(**address).is_none());
-        unserved.map(|(_, pending)| pending.began).min()
+        unserved.map(|(_, pending)| pending.began()).min()
     }
 
     /// Why an address has left a node, if that move is not complete yet.
     pub fn pending_obstacle(&self, address: IpAddr, node: Member) -> Option<&Obstacle> {
-        self.pending.get(&address).filter(|pending| pending.from == Some(node))?.obstacle.as_ref()
+        self.pending.get(&address).filter(|pending| pending.has_left(node))?.obstacle()
     }
 
     /// Whether [`take_complete`](Self::take_complete) may return something, now or later.
@@ -517,12 +347,12 @@ impl History {
     /// wait for the next poll: details that a broken link has delayed arrive together with those that follow its repair.
     pub fn correct_refusals(&mut self, evidence: &dyn Evidence) {
         let refused =
-            self.pending.iter().filter(|(_, pending)| pending.obstacle == Some(Obstacle::KernelRefused));
+            self.pending.iter().filter(|(_, pending)| pending.obstacle() == Some(&Obstacle::KernelRefused));
         let refused: Vec<IpAddr> = refused.map(|(address, _)| *address).collect();
 
         for address in refused {
             if let Some(pending) = self.pending.get_mut(&address) {
-                pending.refine(address, evidence);
+                pending.refine_vague_obstacle(address, evidence);
             }
         }
     }
@@ -533,8 +363,9 @@ impl History {
         // Once this node sees all others again, each parked move gets another period in which its holder can appear.
         let sees_all = evidence.sees_all();
         if sees_all {
-            for (address, parked) in core::mem::take(&mut self.parked) {
-                self.pending.insert(address, Pending { changed: now, ..parked });
+            for (address, mut parked) in core::mem::take(&mut self.parked) {
+                parked.restart_settling(now);
+                self.pending.insert(address, parked);
             }
         }
 
@@ -543,10 +374,11 @@ impl History {
         all_pending.retain(|&address, pending| {
             let holder = self.holder(address);
             // The operator's command and the obstacle may both be reported later than the move.
-            pending.manual = self.account_for_manual_move(address, holder, evidence).or(pending.manual);
+            let manual_target = self.account_for_manual_move(address, holder, evidence);
+            pending.note_manual_target(manual_target);
             // These come before `finish` and `park`, which use the cause that they find.
             pending.adopt_late_obstacle(now, address, evidence);
-            pending.refine(address, evidence);
+            pending.refine_vague_obstacle(address, evidence);
 
             let is_due = pending.is_settled(now, address, holder, evidence) || (hurry && holder.is_some());
             if !is_due {
@@ -569,11 +401,10 @@ impl History {
     /// Sets aside a move whose address may be on a node that this one cannot hear.
     fn park(&mut self, now: Instant, address: IpAddr, pending: &Pending, evidence: &dyn Evidence) {
         // A move that is parked a second time has its provisional entry already.
-        if pending.stage == MoveStage::Final {
-            let provisional = Pending { stage: MoveStage::Provisional, ..pending.clone() };
-            self.finish(now, address, provisional, None, evidence);
+        if !pending.was_parked() {
+            self.finish(now, address, pending.provisional_copy(), None, evidence);
         }
-        self.parked.insert(address, Pending { stage: MoveStage::Resolved, ..pending.clone() });
+        self.parked.insert(address, pending.parked_copy());
     }
 
     /// Completes the moves away from a node that shuts down, once all have arrived: no later report can change their
@@ -582,10 +413,7 @@ impl History {
         // Addresses tend to arrive in ascending order, so a search from the end finds a missing one soonest.
         let mut arrived = Vec::new();
         for (&address, pending) in self.pending.iter().rev() {
-            let is_handed_over = pending.from == Some(node)
-                && pending.obstacle == Some(Obstacle::ShuttingDown)
-                && !pending.unobserved;
-            if is_handed_over {
+            if pending.is_shutdown_handover_by(node) {
                 let Some(holder) = self.holder(address) else { return false };
                 arrived.push((address, holder));
             }
@@ -603,10 +431,10 @@ impl History {
     /// give another reason.
     pub fn reason_now(&self, now: Instant, change: LocalChange, evidence: &dyn Evidence) -> Reason {
         let LocalChange { here, address, acquiring } = change;
-        let manual = evidence.manual_move(address).map(|(target, _)| target);
+        let manual_target = evidence.manual_move(address).map(|(target, _)| target);
         let from = if acquiring { self.holder(address).filter(|holder| *holder != here) } else { Some(here) };
         // Where a released address goes is known only for a manual move.
-        let to = if acquiring { Some(here) } else { manual.filter(|target| *target != here) };
+        let to = if acquiring { Some(here) } else { manual_target.filter(|target| *target != here) };
         let obstacle = from.and_then(|from| evidence.obstacle(from, address));
 
         // An acquisition ends the move that is in progress, if there is one. A release begins a new move.
@@ -614,12 +442,12 @@ impl History {
             Some(in_progress) if acquiring => in_progress.clone(),
             _ => Pending::new(now, from, obstacle),
         };
-        pending.manual = manual;
-        self.reason(now, address, &pending, to, evidence)
+        pending.replace_manual_target(manual_target);
+        pending.reason(&self.ending(now, address, to), evidence)
     }
 
     /// Returns `holder` if an operator has moved the address there, and marks that command as used in `accounted`. A second
-    /// call for the same command returns `None`, so callers keep the result in `Pending::manual`.
+    /// call for the same command returns `None`, so callers keep the result with `note_manual_target`.
     fn account_for_manual_move(
         &mut self,
         address: IpAddr,
@@ -644,96 +472,15 @@ impl History {
         to: Option<Member>,
         evidence: &dyn Evidence,
     ) {
-        // An address that is back on the same node was down only if that node has certainly released it.
-        let was_interrupted =
-            pending.from != to || (pending.released && !self.is_new_claim(address, pending.began, evidence));
-        let stage = if was_interrupted {
-            pending.stage
-        } else if pending.stage == MoveStage::Resolved {
-            MoveStage::Withdrawn
-        } else {
-            return;
-        };
-
-        let reason = if pending.unobserved {
-            Reason::Unobserved
-        } else {
-            self.reason(now, address, &pending, to, evidence)
-        };
-        let culprit = if matches!(reason, Reason::Ineligible(..)) { pending.culprit } else { None };
-
-        // A lost node may have stopped serving just after it was last heard, well before this node gave up on it.
-        let began = if let Reason::Ineligible(_, Obstacle::Lost { heard: Some(heard) }) = &reason {
-            pending.began.min(*heard)
-        } else {
-            pending.began
-        };
-        let ended = if to.is_some() { pending.changed } else { now };
-        let downtime = ended.since(began);
-
-        self.complete.push(Move { began, address, from: pending.from, to, downtime, reason, culprit, stage });
-    }
-
-    /// Whether an address only seemed to leave at `began`, because a reload at about that time has added or changed its claim.
-    /// Such a reload interrupts nothing.
-    fn is_new_claim(&self, address: IpAddr, began: Instant, evidence: &dyn Evidence) -> bool {
-        let Some(reloaded) = self.reloaded else { return false };
-        // `since` is zero for a later instant, so this is the distance in either direction.
-        let time_between = reloaded.since(began).max(began.since(reloaded));
-        time_between < SETTLED && evidence.may_be_claimed(address)
-    }
-
-    /// The reason for a move that ends at `to`. Several may apply, and the first that does is the answer.
-    fn reason(
-        &self,
-        now: Instant,
-        address: IpAddr,
-        pending: &Pending,
-        to: Option<Member>,
-        evidence: &dyn Evidence,
-    ) -> Reason {
-        let obstacle = pending.best_obstacle(address, evidence);
-        let is_back = pending.from == to;
-
-        // An obstacle is the best explanation. A lost claim has a reason of its own if the address has stayed on its node.
-        if is_back && matches!(obstacle, Some(Obstacle::Unclaimed | Obstacle::ClaimRefused { .. })) {
-            return Reason::Reclaimed;
-        }
-        if let Some(from) = pending.from {
-            if let Some(obstacle) = obstacle {
-                return Reason::Ineligible(from, obstacle);
-            }
-            if is_back {
-                return if evidence.may_be_claimed(address) {
-                    Reason::Reclaimed
-                } else {
-                    Reason::NotTaken(from)
-                };
-            }
-        }
-
-        // Next come the actions of an operator.
-        if to.is_some() && pending.manual == to {
-            return Reason::Manual;
-        }
-        if self.reloaded.is_some_and(|reloaded| now.since(reloaded) < RELOAD_WINDOW) {
-            return Reason::Reloaded;
-        }
-
-        // Otherwise the leader has acted by itself, and the reason has to be inferred from the two nodes.
-        match (pending.from, to) {
-            (Some(_), Some(to)) if self.has_just_returned(now, to, evidence) => Reason::Failback(to),
-            (Some(from), Some(to)) if evidence.prefers(address, to, from) => Reason::Preferred(to),
-            (Some(_), Some(_)) => Reason::Rebalanced,
-            (None, Some(to)) => Reason::First(to),
-            (Some(from), None) => Reason::NotTaken(from),
-            (None, None) => Reason::Unobserved,
+        let ending = self.ending(now, address, to);
+        if let Some(entry) = pending.into_entry(&ending, evidence) {
+            self.complete.push(entry);
         }
     }
 
-    /// Whether a node has become eligible so recently that a move to it counts as a failback.
-    fn has_just_returned(&self, now: Instant, node: Member, evidence: &dyn Evidence) -> bool {
-        let window = FAILBACK_WINDOW + evidence.failback_delay();
-        self.eligible.get(&node).is_some_and(|since| now.since(*since) < window)
+    /// The circumstances of a move that ends now, at `to`.
+    fn ending(&self, now: Instant, address: IpAddr, to: Option<Member>) -> Ending {
+        let eligible_since = to.and_then(|to| self.eligible.get(&to).copied());
+        Ending { now, address, to, eligible_since, reloaded_at: self.reloaded }
     }
 }
