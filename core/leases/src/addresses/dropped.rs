@@ -45,6 +45,24 @@ struct Drops {
     withheld: u32,
 }
 
+impl Drops {
+    /// Adds a drop to the current series, or begins a new one.
+    fn add(&mut self, now: Instant) {
+        // The host reports only drops. So a gap means that the repetition has left, and this drop begins a new series.
+        // The factor of two allows for a repetition that is handled late.
+        if now.since(self.last) > REPEAT.times(2) {
+            self.first = now;
+        }
+        self.last = now;
+    }
+
+    /// For how long after the last drop the address is withheld. `withheld` must include the present time already.
+    fn withholding_period(&self) -> Duration {
+        let earlier_times = self.withheld - 1;
+        WITHHELD.times(1 << earlier_times.min(DOUBLINGS_MAX))
+    }
+}
+
 /// Decides which announcements are repeated, and which addresses are withheld.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -67,13 +85,7 @@ impl DroppedAnnouncements {
     pub fn record(&mut self, now: Instant, address: IpAddr) -> bool {
         let first_drop = Drops { first: now, last: now, is_repeat_pending: false, withheld: 0 };
         let drops = self.drops.entry(address).or_insert(first_drop);
-
-        // The host reports only drops. So a gap means that the repetition has left, and this drop begins a new series.
-        // The factor of two allows for a repetition that is handled late.
-        if now.since(drops.last) > REPEAT.times(2) {
-            drops.first = now;
-        }
-        drops.last = now;
+        drops.add(now);
 
         let was_withheld = self.withheld.contains_key(&address);
         let is_lasting_fault = now.since(drops.first) >= TOLERATED || !self.withheld.is_empty();
@@ -85,9 +97,7 @@ impl DroppedAnnouncements {
 
         // Each further drop restarts the period.
         if was_withheld || is_newly_withheld {
-            // The count includes the present time, and the first time is not doubled.
-            let doublings = (drops.withheld - 1).min(DOUBLINGS_MAX);
-            let until = now + WITHHELD.times(1 << doublings);
+            let until = now + drops.withholding_period();
             self.withheld.insert(address, until);
             self.withheld_due = earliest(self.withheld_due, Some(until));
         }

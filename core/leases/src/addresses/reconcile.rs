@@ -9,17 +9,19 @@
 //!    [`started`](Reconciler::started) and [`finished`](Reconciler::finished).
 //!
 //! A failed removal is retried until it succeeds, because the next holder waits for it. A failed addition, or a failed event
-//! script in CTDB mode, is a *refusal*. The host then *withholds* the address: it lowers its [rank](crate::ranks) for it, so that
-//! the leader chooses a better host if there is one. If the address stays here, the host retries it. Both periods, the *back-off*,
-//! double with each failure.
+//! script in CTDB mode, is a *refusal*. The host then *withholds* the address: it reports a lower [rank](crate::ranks) for it, so
+//! that the leader chooses a better host if there is one. That neither removes the address nor prevents a retry. `Refusal`
+//! (`reconcile/refusal.rs`) times both, which is called the *back-off*.
 //!
-//! Withholding only changes what this host reports to the leader; it neither removes the address nor prevents a retry. The
-//! ranks used here are, highest first: `Full`, `LastResort` (a script has failed), `Impaired` (the kernel has refused the
-//! address, or drops its announcements) and `Useless` (refused, and the next regular attempt is not due).
+//! Any change here must keep two rules, because the callers do no work until they are told to:
+//!
+//! - `revision` grows whenever a rank may have changed;
+//! - `refusal_due` is never later than the next deadline of any refusal.
 //!
 //! The callers are `addresses/local.rs` in `core/cluster`, and `majority.rs` and `on_this_host.rs` in `machine/who_serves` of
-//! `core/ctdb`. They pass `offers` to the leases, and read the places of an address (`Placed`: an address on an interface)
-//! from `kernel.rs`. They also feed and poll `dropped` themselves.
+//! `core/ctdb`. They pass `offers` to the leases, and feed and poll `dropped` themselves. A `Placed` is an address on an interface.
+
+mod refusal;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -28,21 +30,14 @@ use core::net::IpAddr;
 use standin_base::host::{AddressError, Placed};
 use standin_base::time::{Duration, Instant};
 
+use self::refusal::Refusal;
 use super::dropped::DroppedAnnouncements;
 use super::earliest;
 use crate::message::Lists;
 use crate::ranks::Rank;
 
-/// For how long a refused address is withheld, the first time.
-const WITHHELD: Duration = Duration::from_secs(10);
-/// How soon a refused address is retried if it stays assigned here, the first time.
-const RETRY: Duration = Duration::from_secs(1);
-/// How often [`WITHHELD`] and [`RETRY`] double.
-const DOUBLINGS_MAX: u32 = 4;
-/// For how long a refused address is withheld at most while no other node serves it well.
-const TURN_AFTER: Duration = RETRY.times(1 << DOUBLINGS_MAX);
-/// A first failure is retried after this, and does not count: an interface may just have come or gone.
-const QUICK_RETRY: Duration = Duration::from_millis(10);
+/// How soon a failed removal is retried.
+const REMOVAL_RETRY: Duration = Duration::from_millis(10);
 
 /// What has accepted or refused an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,86 +46,6 @@ pub enum Gate {
     Kernel,
     /// A script that runs when this node takes the address.
     Script,
-}
-
-/// An address that this host could not serve.
-///
-/// A failure that counts starts up to three periods, which `poll_refusals` ends one by one: `retry_at` (no attempt before
-/// it), `useless_until` (the lowest rank; it ends with the regular retry) and `withheld_until` (a lowered rank; ten times as
-/// long). `retry_soon` shortens only the first, `give_turns` ends only the last, and `end_backoffs` ends all three.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Refusal {
-    /// True if the kernel has the address but a script has failed, false if the kernel has refused it.
-    by_script: bool,
-    /// Until when the address is withheld, or [`Instant::NEVER`] if it is not withheld.
-    #[cfg_attr(feature = "serde", serde(alias = "until"))]
-    withheld_until: Instant,
-    /// When the address is retried if it stays assigned here, or [`Instant::NEVER`] if it may be tried now.
-    #[cfg_attr(feature = "serde", serde(alias = "retry"))]
-    retry_at: Instant,
-    /// How many failures have counted.
-    count: u32,
-    /// A failure before this, of an attempt that was [brought forward](Reconciler::retry_soon), does not count.
-    #[cfg_attr(feature = "serde", serde(default))]
-    counts_from: Instant,
-    /// Until its back-off allows another attempt, the host is useless for the address. Attempts that are brought forward do
-    /// not end that, or hosts that all refuse it would trade it every second.
-    #[cfg_attr(feature = "serde", serde(default))]
-    useless_until: Option<Instant>,
-    /// Before this, the back-off is not [cut short](Reconciler::give_turns).
-    #[cfg_attr(feature = "serde", serde(default, alias = "turn"))]
-    earliest_turn: Instant,
-    /// The time of the last failure that has counted.
-    #[cfg_attr(feature = "serde", serde(default, alias = "failed"))]
-    failed_at: Instant,
-}
-
-impl Refusal {
-    /// The kernel's first failure, which does not count and withholds nothing.
-    fn tolerated(now: Instant) -> Self {
-        Self {
-            by_script: false,
-            withheld_until: Instant::NEVER,
-            retry_at: now + QUICK_RETRY,
-            count: 0,
-            counts_from: now,
-            useless_until: None,
-            earliest_turn: now,
-            failed_at: now,
-        }
-    }
-
-    /// A failure that counts, after `earlier_count` others that have counted.
-    fn counted(now: Instant, earlier_count: u32, by_script: bool) -> Self {
-        let factor = 1 << earlier_count.min(DOUBLINGS_MAX);
-        let retry_at = now + RETRY.times(factor);
-        Self {
-            by_script,
-            withheld_until: now + WITHHELD.times(factor),
-            retry_at,
-            count: earlier_count.saturating_add(1),
-            counts_from: now,
-            // A host whose script has failed still has the address, and may serve some clients.
-            useless_until: if by_script { None } else { Some(retry_at) },
-            earliest_turn: now,
-            failed_at: now,
-        }
-    }
-
-    fn is_withheld(&self) -> bool {
-        self.withheld_until != Instant::NEVER
-    }
-
-    /// Whether the address must not be added before its retry is due.
-    fn delays_adding(&self) -> bool {
-        !self.by_script && self.retry_at != Instant::NEVER
-    }
-
-    /// When the next of its periods ends, or [`Instant::NEVER`] if all have ended.
-    fn due(&self) -> Instant {
-        self.withheld_until.min(self.retry_at).min(self.useless_until.unwrap_or(Instant::NEVER))
-    }
 }
 
 /// What to do about an address that is assigned here.
@@ -245,22 +160,14 @@ impl Reconciler {
         }
 
         for (address, refusal) in &mut self.refusals {
-            if now >= refusal.retry_at {
-                refusal.retry_at = Instant::NEVER;
+            if refusal.take_due_retry(now) {
                 self.dirty.insert(*address);
             }
-            if refusal.useless_until.is_some_and(|until| now >= until) {
-                refusal.useless_until = None;
-                self.revision += 1;
-            }
-            if now >= refusal.withheld_until {
-                refusal.withheld_until = Instant::NEVER;
-                self.revision += 1;
-            }
+            let rank_changes = refusal.end_due_rank_periods(now);
+            self.revision += rank_changes;
         }
 
-        self.refusal_due =
-            self.refusals.values().map(Refusal::due).filter(|due| *due != Instant::NEVER).min();
+        self.refusal_due = self.refusals.values().filter_map(Refusal::next_deadline).min();
     }
 
     /// The next step for an address that the kernel has at `places`, and that belongs at `target`.
@@ -291,13 +198,7 @@ impl Reconciler {
         adding: bool,
         result: Result<(), AddressError>,
     ) -> bool {
-        if let Some(jobs) = self.in_flight.get_mut(&address)
-            && *jobs > 1
-        {
-            *jobs -= 1;
-        } else {
-            self.in_flight.remove(&address);
-        }
+        self.count_job_ended(address);
 
         // `Unchanged` means that the kernel was in the wanted state already.
         let succeeded = matches!(result, Ok(()) | Err(AddressError::Unchanged));
@@ -309,13 +210,24 @@ impl Reconciler {
             }
         } else if !succeeded {
             // The address is not marked until the retry is due, or the caller would repeat the removal without a pause.
-            self.stuck.insert(address, now + QUICK_RETRY);
+            self.stuck.insert(address, now + REMOVAL_RETRY);
             return false;
         }
 
         // The assignment may have changed while the job was running.
         self.mark(address);
         succeeded
+    }
+
+    /// The entry goes with the last job, because `is_changing` only looks for the key.
+    fn count_job_ended(&mut self, address: IpAddr) {
+        if let Some(jobs) = self.in_flight.get_mut(&address)
+            && *jobs > 1
+        {
+            *jobs -= 1;
+        } else {
+            self.in_flight.remove(&address);
+        }
     }
 
     /// Whether an address is withheld, because this host has refused it or drops its announcements.
@@ -330,8 +242,7 @@ impl Reconciler {
 
     /// Records that a script or the kernel has accepted an address. That ends only a refusal by the same one of the two.
     pub fn accept(&mut self, address: IpAddr, gate: Gate) {
-        let by_script = gate == Gate::Script;
-        if self.refusals.get(&address).is_some_and(|refusal| refusal.by_script == by_script) {
+        if self.refusals.get(&address).is_some_and(|refusal| refusal.gate() == gate) {
             self.refusals.remove(&address);
             self.revision += 1;
         }
@@ -339,21 +250,17 @@ impl Reconciler {
 
     /// Records that a script or the kernel has refused an address.
     pub fn refuse(&mut self, now: Instant, address: IpAddr, gate: Gate) {
-        let by_script = gate == Gate::Script;
         let refusal = match self.refusals.get(&address) {
-            // An attempt that was brought forward has failed, so the retry returns to its regular time.
-            Some(&earlier) if now < earlier.counts_from => {
-                Refusal { retry_at: earlier.counts_from, ..earlier }
-            }
-            None if !by_script => Refusal::tolerated(now),
+            // The first two cases leave the rank as it is.
+            Some(earlier) if earlier.is_before_regular_retry(now) => earlier.after_failed_early_retry(),
+            None if gate == Gate::Kernel => Refusal::after_first_kernel_failure(now),
             earlier => {
-                let earlier_count = earlier.map_or(0, |refusal| refusal.count);
                 self.revision += 1;
-                Refusal::counted(now, earlier_count, by_script)
+                Refusal::after_counted_failure(now, earlier, gate)
             }
         };
 
-        self.refusal_due = earliest(self.refusal_due, Some(refusal.due()));
+        self.refusal_due = earliest(self.refusal_due, refusal.next_deadline());
         self.refusals.insert(address, refusal);
     }
 
@@ -363,31 +270,29 @@ impl Reconciler {
     /// rank stays lowered, so the leader still prefers another host. Failures before the regular retry do not count, or these
     /// extra attempts would double the back-off every second.
     ///
-    /// Call it only right after `refuse`, when `retry_at` is the regular time, and neither an earlier one nor `Instant::NEVER`.
+    /// Call it only once, right after the failure has been recorded: the retry must still be at its regular time.
     pub fn retry_soon(&mut self, now: Instant, address: IpAddr) {
         if let Some(refusal) = self.refusals.get_mut(&address) {
-            // The regular time is saved before it is overwritten: `refuse` returns to it if the early attempt fails.
-            refusal.counts_from = refusal.retry_at;
-            refusal.retry_at = refusal.retry_at.min(now + RETRY);
-            self.refusal_due = self.refusal_due.map(|due| due.min(refusal.retry_at));
+            let retry_at = refusal.bring_retry_forward(now);
+            self.refusal_due = self.refusal_due.map(|due| due.min(retry_at));
         }
     }
 
-    /// Gives this host another *turn* at each address that its kernel has refused: it stops withholding the address `TURN_AFTER`
-    /// after the last failure. While an address `must_wait`, and for `delay` after that, its back-off goes on.
+    /// Gives this host another *turn* at each address that its kernel has refused: it stops withholding the address early, some
+    /// seconds after the last failure. While an address `must_wait`, and for `delay` after that, its back-off goes on.
     ///
     /// Only an attempt shows whether the fault is repaired, and it interrupts the present holder. A healthy holder should be left
     /// alone for minutes, but an impaired one would keep some clients waiting for as long. Ten calls a second suffice.
     pub fn give_turns(&mut self, now: Instant, delay: Duration, must_wait: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
-            if refusal.by_script || !refusal.is_withheld() {
+            if !refusal.is_withheld_for_kernel_failure() {
                 continue;
             }
 
             if must_wait(*address) {
-                refusal.earliest_turn = now + delay;
-            } else if now >= refusal.earliest_turn && now >= refusal.failed_at + TURN_AFTER {
-                refusal.withheld_until = Instant::NEVER;
+                refusal.postpone_turn(now + delay);
+            } else if refusal.is_turn_due(now) {
+                refusal.stop_withholding();
                 self.revision += 1;
             }
         }
@@ -397,12 +302,8 @@ impl Reconciler {
     /// one.
     pub fn end_backoffs(&mut self, now: Instant, is_selected: impl Fn(IpAddr) -> bool) {
         for (address, refusal) in &mut self.refusals {
-            if !refusal.by_script && refusal.is_withheld() && is_selected(*address) {
-                refusal.withheld_until = Instant::NEVER;
-                refusal.useless_until = None;
-                refusal.retry_at = refusal.retry_at.min(now);
-                // Otherwise the next failure could go uncounted, and this host would keep an address that it cannot add.
-                refusal.counts_from = refusal.counts_from.min(now);
+            if refusal.is_withheld_for_kernel_failure() && is_selected(*address) {
+                refusal.end_backoff(now);
                 self.refusal_due = Some(now);
                 self.revision += 1;
             }
@@ -416,19 +317,17 @@ impl Reconciler {
 
     /// The highest rank that refusals and dropped announcements leave for an address.
     fn rank(&self, address: IpAddr) -> Rank {
-        match self.withholding_refusal(address) {
-            Some(refusal) if refusal.useless_until.is_some() => Rank::Useless,
-            // This precedes a script's refusal, because `Impaired` is the lower rank.
-            _ if self.dropped.withholds(address) => Rank::Impaired,
-            Some(refusal) if refusal.by_script => Rank::LastResort,
-            Some(_) => Rank::Impaired,
-            None => Rank::Full,
-        }
+        // From the highest down, the ranks are `Full`, `LastResort`, `Impaired`, `CutOff` and `Useless`.
+        let after_refusal =
+            self.withholding_refusal(address).map_or(Rank::Full, Refusal::rank_while_withheld);
+        let after_drops = if self.dropped.withholds(address) { Rank::Impaired } else { Rank::Full };
+        after_refusal.min(after_drops)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::refusal::{QUICK_RETRY, RETRY};
     use super::*;
 
     const ADDRESS: IpAddr = IpAddr::V4(core::net::Ipv4Addr::new(10, 0, 0, 1));
@@ -475,7 +374,7 @@ mod tests {
     fn an_address_is_withheld_after_the_second_failure_until_a_reset() {
         let mut reconciler = after_failures(2);
         assert!(reconciler.refuses(ADDRESS));
-        assert_eq!(reconciler.refusals[&ADDRESS].due(), Instant::START + RETRY);
+        assert_eq!(reconciler.refusals[&ADDRESS].next_deadline(), Some(Instant::START + RETRY));
 
         reconciler.reset();
         assert_eq!(reconciler.revision(), 2);
