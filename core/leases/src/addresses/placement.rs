@@ -9,12 +9,7 @@
 //! 2. Manual moves, preferences and groups *pin* an address to one of those nodes.
 //! 3. All other addresses are [spread](super::spread) over the nodes that offer them.
 //!
-//! The input is each node's `Report`, from its heartbeats. `leased` says whether the node has a lease, and `lists()` (see
-//! `lists.rs`) has:
-//!
-//! - `holds`: the addresses that are assigned to it;
-//! - `offers`: those for which it has `Rank::Full`; `with_rank` returns the lists of the lower ranks;
-//! - `wants`: those that an operator has moved to it.
+//! This file keeps no state. Its input is the `Report` in each node's heartbeats; steps 2 and 3 read only a `Node` from it.
 //!
 //! The callers build a `Policy` for each placement: `placement/rules.rs` in `core/cluster`, and
 //! `machine/who_serves/placement.rs` in `core/ctdb`. A `Member` is a node's number, and also its column on the `Board`, the
@@ -64,7 +59,32 @@ pub struct Policy<'a> {
     pub failback: bool,
 }
 
-/// Where operators have moved addresses, according to the nodes that want them.
+/// What a node has reported, once `promote_best_ranks` has been applied.
+struct Node<'a> {
+    member: Member,
+    has_lease: bool,
+    /// The addresses that are assigned to it.
+    holds: &'a Addresses,
+    /// The addresses for which it has the full rank. They count only if it has a lease.
+    offers: &'a Addresses,
+}
+
+impl<'a> Node<'a> {
+    fn from_reports(reports: &'a [(Member, Report)]) -> Vec<Self> {
+        let nodes = reports.iter().map(|(member, report)| {
+            let Lists { holds, offers, .. } = report.lists();
+            Self { member: *member, has_lease: report.leased, holds, offers }
+        });
+        nodes.collect()
+    }
+
+    /// Its column on the `Board`.
+    const fn column(&self) -> usize {
+        self.member.0 as usize
+    }
+}
+
+/// Where operators have moved addresses, according to the reports: a node *wants* the addresses that were moved to it.
 pub fn manual_moves(reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
     let mut completed = BTreeMap::new();
     let mut pending = BTreeMap::new();
@@ -86,45 +106,51 @@ impl Policy<'_> {
     /// The node that should hold each address, among those that have reported. Addresses that none can serve are absent.
     pub fn place(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
         let mut reports = reports.to_vec();
-        // This comes first, and works on a copy: all later steps read only `offers`.
         let offered_count = promote_best_ranks(&mut reports);
-        let pinned = self.pinned(&reports);
+        let mut nodes = Node::from_reports(&reports);
+        let pinned = self.pinned(&nodes);
 
         // The board has room only for the known node numbers. If two nodes report holding an address, the last one counts, so
-        // the reports are sorted to make the result independent of their order.
-        reports.retain(|(member, _)| (member.0 as usize) < self.node_count);
-        reports.sort_by_key(|(member, _)| *member);
-        let mut board = self.board(&reports, &pinned);
+        // the nodes are sorted to make the result independent of the order of their reports.
+        nodes.retain(|node| node.column() < self.node_count);
+        nodes.sort_by_key(|node| node.member);
+        let mut board = self.board(&nodes, &pinned);
         self.spread(&mut board, offered_count);
 
-        board.into_holders().filter_map(|(address, node)| Some((address, Member(node? as u32)))).collect()
+        board.into_holders().filter_map(|(address, column)| Some((address, Member(column? as u32)))).collect()
     }
 
     /// The part of [`place`](Self::place) that does not depend on the spreading of addresses.
     pub fn place_pinned(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
         let mut reports = reports.to_vec();
         promote_best_ranks(&mut reports);
-        self.pinned(&reports)
+        self.pinned(&Node::from_reports(&reports))
     }
 
     /// A board with what each node holds and offers. A pinned address is offered by its node alone, so any algorithm puts it there.
-    fn board(&self, reports: &[(Member, Report)], pinned: &BTreeMap<IpAddr, Member>) -> Board {
-        let mut known = all_offers(reports);
-        for (_, report) in reports {
-            known.merge(&report.lists().holds);
+    fn board(&self, nodes: &[Node<'_>], pinned: &BTreeMap<IpAddr, Member>) -> Board {
+        let mut known = Addresses::new();
+        for node in nodes {
+            if node.has_lease {
+                known.merge(node.offers);
+            }
+        }
+        for node in nodes {
+            known.merge(node.holds);
         }
 
         let mut board = Board::new(self.node_count, known.into_iter(), self.takeover);
-        for (member, report) in reports {
-            let node = member.0 as usize;
-            for address in &report.lists().holds {
-                board.claim(node, *address);
+        for node in nodes {
+            for address in node.holds {
+                board.claim(node.column(), *address);
             }
 
-            if report.leased {
-                for address in &report.lists().offers {
-                    if pinned.get(address).is_none_or(|target| target == member) {
-                        board.offer(node, *address);
+            if node.has_lease {
+                for address in node.offers {
+                    let is_pinned_elsewhere =
+                        pinned.get(address).is_some_and(|target| *target != node.member);
+                    if !is_pinned_elsewhere {
+                        board.offer(node.column(), *address);
                     }
                 }
             }
@@ -140,30 +166,32 @@ impl Policy<'_> {
             return;
         }
 
+        // Only CTDB's takeover runs have these.
+        let configured_homes = &[];
+        let forced_receivers = &[];
         match self.algorithm {
-            // The empty lists are CTDB's configured home nodes and its forced receivers, which only its takeover runs use.
-            Algorithm::Deterministic => deterministic::run(board, &[]),
+            Algorithm::Deterministic => deterministic::run(board, configured_homes),
             // CTDB's algorithm of this name would never come to rest: where offers differ it may undo its last result, and every
             // move causes another placement.
             Algorithm::NonDeterministic => even_numbers::run(board, no_failback),
-            Algorithm::Lcp2 => lcp2::run(board, &[], no_failback),
+            Algorithm::Lcp2 => lcp2::run(board, forced_receivers, no_failback),
         }
     }
 
     /// The addresses that may be on one node only, and that node.
-    fn pinned(&self, reports: &[(Member, Report)]) -> BTreeMap<IpAddr, Member> {
+    fn pinned(&self, nodes: &[Node<'_>]) -> BTreeMap<IpAddr, Member> {
         let mut pinned = BTreeMap::new();
         for group in self.groups() {
-            if let Some(target) = self.node_for(&group, reports) {
+            if let Some(target) = self.node_for(&group, nodes) {
                 pinned.extend(group.iter().map(|preference| (preference.address, target)));
             }
         }
 
         // An operator can also move an address that has no preference, and is therefore in none of the groups.
         for (address, target) in self.manual {
-            let can_serve = reports.iter().any(|(member, report)| {
-                member == target && report.leased && report.lists().offers.contains(address)
-            });
+            let can_serve = nodes
+                .iter()
+                .any(|node| node.member == *target && node.has_lease && node.offers.contains(address));
             if can_serve {
                 // An entry that exists already is that of the address's group, which must stay together.
                 pinned.entry(*address).or_insert(*target);
@@ -192,7 +220,7 @@ impl Policy<'_> {
     }
 
     /// The node that a group is pinned to, or `None` if its addresses are spread with the others.
-    fn node_for(&self, group: &[&Preference], reports: &[(Member, Report)]) -> Option<Member> {
+    fn node_for(&self, group: &[&Preference], nodes: &[Node<'_>]) -> Option<Member> {
         // Only an operator can pin a single address that prefers no node.
         let manual = group.iter().find_map(|preference| self.manual.get(&preference.address)).copied();
         let is_unconstrained = matches!(group, [preference] if preference.nodes.is_empty());
@@ -200,7 +228,7 @@ impl Policy<'_> {
             return None;
         }
 
-        let candidates = Candidates::for_group(group, reports);
+        let candidates = Candidates::for_group(group, nodes);
         if let Some(target) = manual
             && candidates.contains(target)
         {
@@ -214,7 +242,7 @@ impl Policy<'_> {
         let preferred = group
             .iter()
             .flat_map(|preference| &preference.nodes)
-            .filter_map(|node| (self.number_of)(*node))
+            .filter_map(|own_address| (self.number_of)(*own_address))
             .find(|member| candidates.contains(*member));
         // Without failback a served group stays where it is, and the preference only places one that no candidate holds.
         let chosen = if self.failback { preferred.or(holder) } else { holder.or(preferred) };
@@ -227,33 +255,33 @@ impl Policy<'_> {
     }
 }
 
-/// The nodes that could serve a whole group, with their reports.
-struct Candidates<'a>(Vec<&'a (Member, Report)>);
+/// The nodes that could serve a whole group.
+struct Candidates<'a>(Vec<&'a Node<'a>>);
 
 impl<'a> Candidates<'a> {
-    fn for_group(group: &[&Preference], reports: &'a [(Member, Report)]) -> Self {
+    fn for_group(group: &[&Preference], nodes: &'a [Node<'a>]) -> Self {
         // An address that no node offers is no reason to split its group.
         let required: Vec<IpAddr> = group
             .iter()
             .map(|preference| preference.address)
-            .filter(|address| reports.iter().any(|(_, report)| report.lists().offers.contains(address)))
+            .filter(|address| nodes.iter().any(|node| node.offers.contains(address)))
             .collect();
 
-        let candidates = reports.iter().filter(|(_, report)| {
-            report.leased && required.iter().all(|address| report.lists().offers.contains(address))
-        });
+        let candidates = nodes
+            .iter()
+            .filter(|node| node.has_lease && required.iter().all(|address| node.offers.contains(address)));
         Self(candidates.collect())
     }
 
-    fn contains(&self, wanted: Member) -> bool {
-        self.0.iter().any(|(member, _)| *member == wanted)
+    fn contains(&self, member: Member) -> bool {
+        self.0.iter().any(|node| node.member == member)
     }
 
     /// The candidate that holds the most addresses of the group, if any holds one. Of equals, the last is chosen.
     fn main_holder(&self, group: &[&Preference]) -> Option<Member> {
-        let held_counts = self.0.iter().map(|(member, report)| {
-            let held = group.iter().filter(|preference| report.lists().holds.contains(&preference.address));
-            (*member, held.count())
+        let held_counts = self.0.iter().map(|node| {
+            let held = group.iter().filter(|preference| node.holds.contains(&preference.address));
+            (node.member, held.count())
         });
         let (member, _) = held_counts.filter(|(_, count)| *count > 0).max_by_key(|(_, count)| *count)?;
         Some(member)
@@ -261,9 +289,8 @@ impl<'a> Candidates<'a> {
 
     /// The candidate that holds the fewest addresses. Of equals, the one with the lowest number is chosen.
     fn least_loaded(&self) -> Option<Member> {
-        let (member, _) =
-            self.0.iter().min_by_key(|(member, report)| (report.lists().holds.len(), *member))?;
-        Some(*member)
+        let node = self.0.iter().min_by_key(|node| (node.holds.len(), node.member))?;
+        Some(node.member)
     }
 }
 
@@ -300,10 +327,11 @@ fn promote_best_ranks(reports: &mut [(Member, Report)]) -> usize {
             if report.leased
                 && let Some(lists) = &mut report.lists
             {
-                let own = lists.with_rank(rank).iter().copied().filter(|address| promoted.contains(address));
-                let own: Addresses = own.collect();
+                let with_this_rank = lists.with_rank(rank).iter().copied();
+                let promoted_here: Addresses =
+                    with_this_rank.filter(|address| promoted.contains(address)).collect();
                 // The lists are shared with the caller's reports, so this copies them.
-                Arc::make_mut(lists).set_rank(Rank::Full, &own);
+                Arc::make_mut(lists).set_rank(Rank::Full, &promoted_here);
             }
         }
         offered.merge(&promoted);

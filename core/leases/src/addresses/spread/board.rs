@@ -21,13 +21,13 @@ pub struct Board {
     addresses: Vec<IpAddr>,
     /// The holder of each address, by index.
     holders: Vec<Option<usize>>,
-    /// How many addresses each node holds.
+    /// How many addresses each node holds. `set_holder` keeps this in step with `holders`, so nothing else may write either.
     loads: Vec<usize>,
     /// Whether a node offers an address. This is a table with a row for each address and a column for each node.
     offers: Vec<bool>,
     /// Whether any node may be given an address that it does not hold.
     takeover: bool,
-    /// The index of the address that was last claimed or offered. It only speeds up `find_next`.
+    /// The index of the address that was last claimed or offered. It only speeds up `index_of_next`.
     last_found: usize,
 }
 
@@ -61,38 +61,38 @@ impl Board {
 
     /// Records that a node holds an address. If several nodes claim an address, the last one holds it.
     pub fn claim(&mut self, node: usize, address: IpAddr) {
-        if let Some(index) = self.find_next(address) {
+        if let Some(index) = self.index_of_next(address) {
             self.set_holder(index, Some(node));
         }
     }
 
     /// Records that a node could serve an address.
     pub fn offer(&mut self, node: usize, address: IpAddr) {
-        if let Some(index) = self.find_next(address) {
-            let nodes = self.node_count();
-            self.offers[index * nodes + node] = true;
+        if let Some(index) = self.index_of_next(address) {
+            let cell = self.offer_cell(node, index);
+            self.offers[cell] = true;
         }
     }
 
     /// The index of an address.
-    pub(crate) fn find(&self, address: IpAddr) -> Option<usize> {
+    pub(crate) fn index_of(&self, address: IpAddr) -> Option<usize> {
         self.keys.binary_search_by_key(&Reverse(key(address)), |&key| Reverse(key)).ok()
     }
 
-    /// Like [`find`](Self::find), but remembers the result, and so needs no search if the caller names the addresses in
+    /// Like [`index_of`](Self::index_of), but remembers the result, and so needs no search if the caller names the addresses in
     /// ascending order.
-    fn find_next(&mut self, address: IpAddr) -> Option<usize> {
+    fn index_of_next(&mut self, address: IpAddr) -> Option<usize> {
         // The keys descend, so the next higher address has the previous index.
         let index = match self.last_found.checked_sub(1) {
             Some(next_higher) if self.keys[next_higher] == key(address) => next_higher,
-            _ => self.find(address)?,
+            _ => self.index_of(address)?,
         };
         self.last_found = index;
         Some(index)
     }
 
     /// The addresses as numbers, by index.
-    pub(crate) fn keys(&self) -> &[u128] {
+    pub(crate) fn addresses_as_numbers(&self) -> &[u128] {
         &self.keys
     }
 
@@ -129,7 +129,12 @@ impl Board {
     }
 
     fn is_offered_by(&self, node: usize, index: usize) -> bool {
-        self.offers[index * self.node_count() + node]
+        self.offers[self.offer_cell(node, index)]
+    }
+
+    /// Where `offers` records whether a node offers an address.
+    fn offer_cell(&self, node: usize, index: usize) -> usize {
+        index * self.node_count() + node
     }
 
     /// Changes which node holds an address.
@@ -146,7 +151,7 @@ impl Board {
     /// Takes each address from its holder if that does not offer it.
     ///
     /// This ignores `takeover`: without it a node gets no address, but keeps those that it offers.
-    pub(crate) fn unassign_unsuitable(&mut self) {
+    pub(crate) fn unassign_where_holder_does_not_offer(&mut self) {
         for index in 0..self.address_count() {
             if self.holders[index].is_some_and(|holder| !self.is_offered_by(holder, index)) {
                 self.set_holder(index, None);
@@ -162,7 +167,7 @@ impl Board {
     }
 
     /// Gives each address that no node holds to its least loaded taker.
-    pub(crate) fn assign_unassigned(&mut self) {
+    pub(crate) fn give_unheld_to_least_loaded(&mut self) {
         for index in 0..self.address_count() {
             if self.holders[index].is_none() {
                 self.give_to_least_loaded(index);

@@ -2,10 +2,10 @@
 //!
 //! The homes are dealt out to the nodes in turn, in the board's order of addresses, unless one is configured.
 //!
-//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
-//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
-//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. The callers are `placement.rs`,
-//! which configures no homes, and `ipalloc` in `core/ctdb`.
+//! The `Board` is only a plan. It numbers the addresses by *index*, highest first.
+//!
+//! The callers are `placement.rs`, which configures no homes, and `ipalloc` in `core/ctdb`. The result must equal CTDB's, address
+//! for address.
 
 use core::net::IpAddr;
 
@@ -22,13 +22,13 @@ pub fn run(board: &mut Board, homes: &[(IpAddr, u32)]) {
 
     for &(address, home) in homes {
         let home = home as usize;
-        if let Some(index) = board.find(address)
+        if let Some(index) = board.index_of(address)
             && home < nodes
         {
             board.set_holder(index, Some(home));
         }
     }
 
-    board.unassign_unsuitable();
-    board.assign_unassigned();
+    board.unassign_where_holder_does_not_offer();
+    board.give_unheld_to_least_loaded();
 }

@@ -2,17 +2,17 @@
 //!
 //! This is none of CTDB's algorithms, whose time grows with the square of the number of addresses.
 //!
-//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
-//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
-//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. The callers are
-//! `Policy::spread` in `placement.rs`, and `ipalloc::allocate_evenly` in `core/ctdb`.
+//! The `Board` is only a plan. It numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a
+//! *taker* of an address is a node that may be given it.
+//!
+//! The callers are `Policy::spread` in `placement.rs`, and `ipalloc::allocate_evenly` in `core/ctdb`.
 
 use super::board::Board;
 
 /// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then evens out the nodes' loads.
 pub fn run(board: &mut Board, no_failback: bool) {
-    board.unassign_unsuitable();
-    board.assign_unassigned();
+    board.unassign_where_holder_does_not_offer();
+    board.give_unheld_to_least_loaded();
     if no_failback {
         return;
     }

@@ -12,10 +12,10 @@
 //! terms keeps them exact. Imbalances do wrap in practice. Costs wrap only beyond `UNWRAPPED_MAX` addresses; up to there the second
 //! phase is certain to end, because each move lowers the sum of all costs.
 //!
-//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
-//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
-//! it, and `keys` has the addresses as numbers. The callers are `placement.rs` and `ipalloc` in `core/ctdb`; only the latter
-//! has `forced` nodes.
+//! The `Board` is only a plan. It numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a
+//! *taker* of an address is a node that may be given it.
+//!
+//! The callers are `placement.rs` and `ipalloc` in `core/ctdb`; only the latter has `forced` nodes.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -29,7 +29,7 @@ const UNWRAPPED_MAX: usize = (u32::MAX / (127 * 127)) as usize;
 /// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then moves addresses to the nodes that held
 /// none, and to the `forced` ones.
 pub fn run(board: &mut Board, forced: &[usize], no_failback: bool) {
-    board.unassign_unsuitable();
+    board.unassign_where_holder_does_not_offer();
     // The receivers are chosen before the first phase, which may give addresses to the nodes that have none.
     let receivers: Vec<usize> =
         (0..board.node_count()).filter(|node| board.load(*node) == 0 || forced.contains(node)).collect();
@@ -74,7 +74,7 @@ fn assign_unassigned(board: &mut Board, costs: &mut Costs, costs_may_wrap: bool)
         let position = find_cheapest(board, costs, &mut waiting);
         let Unassigned { index, node, .. } = waiting.remove(position);
         board.set_holder(index, Some(node));
-        costs.assign(board.keys(), index, node);
+        costs.assign(board.addresses_as_numbers(), index, node);
 
         for other in &mut waiting {
             if costs_may_wrap {
@@ -128,7 +128,7 @@ fn rebalance(board: &mut Board, costs: &mut Costs, receivers: &[usize]) {
     let mut search = MoveSearch::new(board);
     while let Some(next) = search.next_move(board, costs, receivers) {
         board.set_holder(next.index, Some(next.to));
-        costs.reassign(board.keys(), next.index, next.from, next.to);
+        costs.reassign(board.addresses_as_numbers(), next.index, next.from, next.to);
         search.record(&next);
     }
 }
@@ -137,12 +137,12 @@ fn rebalance(board: &mut Board, costs: &mut Costs, receivers: &[usize]) {
 struct MoveSearch {
     /// For each node, the indices of its addresses in ascending order.
     held: Vec<Vec<usize>>,
-    /// The current round. It starts at 1, and increases with each move.
+    /// The current round. It increases with each move.
     round: u64,
     /// For each node, the round that began with the last change of its addresses.
     changed_in: Vec<u64>,
-    /// For each node, the round in which it was last searched for a move, or 0.
-    searched_in: Vec<u64>,
+    /// For each node, the round in which it was last searched for a move, if it has been.
+    searched_in: Vec<Option<u64>>,
     /// All nodes, in the order of the last search.
     sources: Vec<usize>,
     /// A buffer for the receivers that are worth examining for one source.
@@ -161,9 +161,9 @@ impl MoveSearch {
 
         Self {
             held,
-            round: 1,
-            changed_in: vec![1; nodes],
-            searched_in: vec![0; nodes],
+            round: 0,
+            changed_in: vec![0; nodes],
+            searched_in: vec![None; nodes],
             sources: (0..nodes).collect(),
             targets: Vec::new(),
         }
@@ -180,14 +180,15 @@ impl MoveSearch {
             }
 
             let last_search = self.searched_in[from];
-            let source_has_changed = self.changed_in[from] > last_search;
+            let source_has_changed = last_search.is_none_or(|round| self.changed_in[from] > round);
             self.targets.clear();
             for &to in receivers {
-                if source_has_changed || self.changed_in[to] > last_search {
+                let target_has_changed = last_search.is_none_or(|round| self.changed_in[to] > round);
+                if source_has_changed || target_has_changed {
                     self.targets.push(to);
                 }
             }
-            self.searched_in[from] = self.round;
+            self.searched_in[from] = Some(self.round);
 
             if let Some(best) = best_move(board, costs, from, &self.held[from], &self.targets) {
                 return Some(best);
@@ -261,7 +262,7 @@ impl Costs {
 
         for index in 0..address_count {
             if let Some(holder) = board.holder(index) {
-                costs.assign(board.keys(), index, holder);
+                costs.assign(board.addresses_as_numbers(), index, holder);
             }
         }
         costs
@@ -273,21 +274,21 @@ impl Costs {
     }
 
     /// Accounts for a node getting an address that had no holder.
-    fn assign(&mut self, keys: &[u128], index: usize, node: usize) {
-        self.compute_similarities(keys, index);
+    fn assign(&mut self, addresses: &[u128], index: usize, node: usize) {
+        self.compute_similarities(addresses, index);
         self.update_node(index, node, u32::wrapping_add);
     }
 
     /// Accounts for an address moving between two nodes.
-    fn reassign(&mut self, keys: &[u128], index: usize, from: usize, to: usize) {
-        self.compute_similarities(keys, index);
+    fn reassign(&mut self, addresses: &[u128], index: usize, from: usize, to: usize) {
+        self.compute_similarities(addresses, index);
         self.update_node(index, from, u32::wrapping_sub);
         self.update_node(index, to, u32::wrapping_add);
     }
 
-    fn compute_similarities(&mut self, keys: &[u128], index: usize) {
-        for (slot, &other) in self.similarities.iter_mut().zip(keys) {
-            *slot = similarity(keys[index], other);
+    fn compute_similarities(&mut self, addresses: &[u128], index: usize) {
+        for (slot, &other) in self.similarities.iter_mut().zip(addresses) {
+            *slot = similarity(addresses[index], other);
         }
         // An address adds nothing to its own cost.
         self.similarities[index] = 0;
@@ -341,7 +342,7 @@ mod tests {
             }
         }
 
-        board.unassign_unsuitable();
+        board.unassign_where_holder_does_not_offer();
         let mut costs = Costs::new(&board);
         assign_unassigned(&mut board, &mut costs, costs_may_wrap);
         board.into_holders().collect()

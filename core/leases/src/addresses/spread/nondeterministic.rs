@@ -2,10 +2,11 @@
 //!
 //! It uses no randomness. The name means that the result depends on where the addresses were before.
 //!
-//! `Board` (`board.rs`) numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a *taker*
-//! of an address is a node that may be given it. `unassign_unsuitable` takes each address from a holder that does not offer
-//! it, and `assign_unassigned` gives each address without a holder to its least loaded taker. Only CTDB's takeover runs use
-//! this (`ipalloc` in `core/ctdb`); leases use `even_numbers` instead.
+//! The `Board` is only a plan. It numbers the addresses by *index*, highest first. A node's *load* is how many it holds, and a
+//! *taker* of an address is a node that may be given it.
+//!
+//! Only CTDB's takeover runs use this (`ipalloc` in `core/ctdb`), and the result must equal CTDB's, address for address. Leases
+//! use `even_numbers` instead.
 
 use super::board::Board;
 
@@ -14,8 +15,8 @@ const EXTRA_MOVES: usize = 5;
 
 /// Assigns the addresses that have no suitable holder. Unless `no_failback` is set, it then evens out the nodes' loads.
 pub fn run(board: &mut Board, no_failback: bool) {
-    board.unassign_unsuitable();
-    board.assign_unassigned();
+    board.unassign_where_holder_does_not_offer();
+    board.give_unheld_to_least_loaded();
     if no_failback {
         return;
     }
