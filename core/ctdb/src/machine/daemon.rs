@@ -43,7 +43,7 @@ use super::start::Boot;
 use super::who_serves::placement::Placement;
 use super::who_serves::reallocation::Reallocation;
 use super::who_serves::waiting_takes::WaitingTakes;
-use super::who_serves::which_rules::{LeaseWords, Rules};
+use super::who_serves::which_rules::{LeaseAnnouncements, Rules};
 
 /// What ctdbd runs in its main process.
 #[derive(Clone, Debug, Default)]
@@ -131,8 +131,9 @@ pub(super) struct Daemon {
     pub(super) jobs: Jobs,
     /// Which rules say who serves an address.
     pub(super) rules: Rules,
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub(super) lease_words: LeaseWords,
+    /// What this node and the others have announced about their support for leases.
+    #[cfg_attr(feature = "serde", serde(default, alias = "lease_words"))]
+    pub(super) lease_announcements: LeaseAnnouncements,
     /// The revision of the list of public addresses that was last compared with the limits of leases.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) addresses_checked: u64,

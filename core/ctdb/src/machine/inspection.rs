@@ -244,7 +244,7 @@ impl Ctdb {
     /// Grows at least ten times a second while a node lives that takes part in leases.
     #[must_use]
     pub fn heartbeats(&self, from: Pnn) -> u64 {
-        self.daemon.lease_words.heartbeats(from)
+        self.daemon.lease_announcements.heartbeats(from)
     }
 
     /// Grows with each change of the public addresses, and sometimes without one: a copy is made anew when

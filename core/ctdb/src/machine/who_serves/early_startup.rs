@@ -26,7 +26,7 @@ impl Quorum {
             return;
         }
 
-        let with_leases = 1 + peers().filter(|pnn| daemon.lease_words.uses_leases(now, *pnn)).count();
+        let with_leases = 1 + peers().filter(|pnn| daemon.lease_announcements.uses_leases(now, *pnn)).count();
         if with_leases >= self.leases.quorum() {
             daemon.start_up(now, via.out);
         }
@@ -39,7 +39,8 @@ impl Daemon {
         // The kernel also accepts a connection for a daemon that hangs, which never connects in return.
         let is_running =
             self.links.outgoing(pnn).is_some() && !self.links.is_unanswered(pnn, now, SAID_WITHIN);
-        let words = &self.lease_words;
-        words.lacks_leases(pnn) || (is_running && !words.knows_leases(pnn) && !words.uses_leases(now, pnn))
+        let announcements = &self.lease_announcements;
+        announcements.lacks_leases(pnn)
+            || (is_running && !announcements.knows_leases(pnn) && !announcements.uses_leases(now, pnn))
     }
 }

@@ -131,9 +131,9 @@ impl Quorum {
 
     /// Notes the nodes that are connected while none of their datagrams comes, and names them after a while.
     pub(super) fn look_for_silent(&mut self, via: &mut Access<'_>) {
-        let (now, Daemon { state, config, keepalive, lease_words, .. }) = (via.now, &*via.daemon);
+        let (now, Daemon { state, config, keepalive, lease_announcements, .. }) = (via.now, &*via.daemon);
         for pnn in state.all().filter(|pnn| !state.is_me(*pnn)) {
-            if !state.is_connected(pnn) || !lease_words.knows_leases(pnn) {
+            if !state.is_connected(pnn) || !lease_announcements.knows_leases(pnn) {
                 self.paths.silent.remove(&pnn);
                 continue;
             }

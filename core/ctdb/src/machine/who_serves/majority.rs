@@ -362,7 +362,7 @@ impl Quorum {
             via.daemon.poll_takes(via.now, via.out, &self.releases);
         }
         if let Message::Heartbeat { requested: asks, .. } = said.message {
-            via.daemon.lease_words.note_request(via.now, from, asks);
+            via.daemon.lease_announcements.note_request(via.now, from, asks);
         }
         self.input(via, Input::Received(said.from, said.message));
         // What it has is what the tools are told.

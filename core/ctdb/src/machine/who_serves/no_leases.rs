@@ -73,7 +73,7 @@ impl Ctdb {
             NoLeases::TooFewNodes
         } else {
             voters()
-                .find(|pnn| daemon.lease_words.lacks_leases(*pnn))
+                .find(|pnn| daemon.lease_announcements.lacks_leases(*pnn))
                 .map_or(NoLeases::Pending, NoLeases::Node)
         })
     }

@@ -27,7 +27,7 @@ impl Daemon {
     pub(in super::super) fn note_report(&mut self, from: Pnn, report: &Report) {
         let lists = report.lists();
         let known = (report.digest, self.addresses.changes());
-        if self.lease_words.processed_report(from) != Some(known) {
+        if self.lease_announcements.processed_report(from) != Some(known) {
             if lists.coming.is_empty() {
                 self.addresses.heard_of(from, &lists.holds);
             } else {
@@ -37,7 +37,7 @@ impl Daemon {
             }
             let served = lists.holds.iter().copied().filter(|address| !lists.coming.contains(address));
             self.reallocation.heard_of(from, served.filter(|address| self.addresses.get(*address).is_none()));
-            self.lease_words.set_processed_report(from, (report.digest, self.addresses.changes()));
+            self.lease_announcements.set_processed_report(from, (report.digest, self.addresses.changes()));
         }
         if report.flags & STARTED != 0 {
             self.placement.failback.set_started();

@@ -23,7 +23,7 @@
 //!
 //! Recordings store the types that derive `Serialize`, so a renamed field needs an `alias`, and a new one a `default`.
 //!
-//! `Daemon` has the state of this file in `rules` and `lease_words`. These files drive it:
+//! `Daemon` has the state of this file in `rules` and `lease_announcements`. These files drive it:
 //!
 //! - `majority.rs` runs the lease protocol, under either rules. It calls `update_rules`, reports heartbeats, and keeps
 //!   `leader`, `is_held` and `serves` of `Lease` current.
@@ -288,7 +288,7 @@ impl Peer {
 /// now. `lacks_leases`: it has been found unable to. All three are false for a node of which nothing is known yet.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(in super::super) struct LeaseWords {
+pub(in super::super) struct LeaseAnnouncements {
     /// The other nodes. An entry outlasts its connection.
     peers: SortedMap<Pnn, Peer>,
     /// This node's current announcement.
@@ -299,7 +299,7 @@ pub(in super::super) struct LeaseWords {
     broadcast_at: Instant,
 }
 
-impl LeaseWords {
+impl LeaseAnnouncements {
     /// Encodes this node's announcement: its flags, its clock, and the nodes that lack leases.
     fn encode_announcement(&self, now: Instant) -> MessageData {
         let flags: [u8; CLOCK_OFFSET] = [self.own.to_flags(), 0, 0, 0];
@@ -398,8 +398,8 @@ impl Daemon {
     /// Records that a node has just connected, which starts its `SAID_WITHIN`, and sends it this node's announcement.
     pub(in super::super) fn send_announcement(&mut self, now: Instant, out: Out<'_>, to: Pnn) {
         if self.knows_leases() {
-            self.lease_words.peers.entry(to).or_default().connected_since = Some(now);
-            self.tell(out, to, &self.lease_words.encode_announcement(now));
+            self.lease_announcements.peers.entry(to).or_default().connected_since = Some(now);
+            self.tell(out, to, &self.lease_announcements.encode_announcement(now));
         }
     }
 
@@ -408,8 +408,8 @@ impl Daemon {
         self.rules = Rules::TakeoverRuns { leases: self.rules.timing() };
         self.request_takeover_run();
 
-        self.lease_words.own = Announcement { mixed: true, by_ctdb: true, withdrawn: true };
-        self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.encode_announcement(now));
+        self.lease_announcements.own = Announcement { mixed: true, by_ctdb: true, withdrawn: true };
+        self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_announcements.encode_announcement(now));
     }
 
     /// Handles another node's announcement.
@@ -426,7 +426,7 @@ impl Daemon {
         let Some(&flags) = data.first() else { return };
 
         let announcement = Announcement::from_flags(flags);
-        let sender = self.lease_words.peers.entry(from).or_default();
+        let sender = self.lease_announcements.peers.entry(from).or_default();
         sender.announcement = Some(announcement);
         // If the sender has withdrawn, `detect_nodes_without_leases` sets this again before the rules are next chosen.
         sender.lacks_leases = false;
@@ -443,7 +443,7 @@ impl Daemon {
         // The sender may remember nodes without leases that this node has never met. First-hand knowledge prevails.
         for pnn in decode_lacking_nodes(data) {
             if self.state.is_peer(pnn) && pnn != from {
-                let peer = self.lease_words.peers.entry(pnn).or_default();
+                let peer = self.lease_announcements.peers.entry(pnn).or_default();
                 if !peer.has_shown_support() {
                     peer.lacks_leases = true;
                 }
@@ -453,7 +453,7 @@ impl Daemon {
 
     /// Records a heartbeat, which proves that its sender supports leases.
     pub(in super::super) fn heartbeat_heard(&mut self, from: Pnn) {
-        if let Some(peer) = self.lease_words.peers.get_mut(&from) {
+        if let Some(peer) = self.lease_announcements.peers.get_mut(&from) {
             peer.sends_heartbeats = true;
             peer.lacks_leases = false;
             peer.heartbeats += 1;
@@ -462,7 +462,7 @@ impl Daemon {
 
     /// Forgets what a node has shown on a connection that has closed. It may come back as another program.
     pub(in super::super) fn forget_announcement(&mut self, pnn: Pnn) {
-        if let Some(peer) = self.lease_words.peers.get_mut(&pnn) {
+        if let Some(peer) = self.lease_announcements.peers.get_mut(&pnn) {
             peer.connected_since = None;
             peer.announcement = None;
             peer.sends_heartbeats = false;
@@ -472,8 +472,8 @@ impl Daemon {
 
     /// Switches the rules if the cluster calls for that, and returns whether this node now follows CTDB's.
     ///
-    /// It switches to CTDB's rules if the cluster is too small or [evidently mixed](LeaseWords::must_give_up_leases). It
-    /// switches to leases once they are [possible](LeaseWords::are_leases_possible), it has a lease, and `is_calm` says that
+    /// It switches to CTDB's rules if the cluster is too small or [evidently mixed](LeaseAnnouncements::must_give_up_leases). It
+    /// switches to leases once they are [possible](LeaseAnnouncements::are_leases_possible), it has a lease, and `is_calm` says that
     /// no address is moving.
     ///
     /// `voters` includes this node. The call also broadcasts this node's announcement if that is due.
@@ -486,19 +486,19 @@ impl Daemon {
         is_calm: bool,
     ) -> bool {
         self.detect_nodes_without_leases(now);
-        let lacking = self.lease_words.first_lacking(voters);
+        let lacking = self.lease_announcements.first_lacking(voters);
 
         match self.rules {
             Rules::Leases(Lease { timing, .. }) => {
                 if voters.len() < MIN_VOTERS {
                     let reason = Notice::NoMajorityPossible { nodes: voters.len() as u32 };
                     self.switch_to_ctdb(out, timing, reason);
-                } else if self.lease_words.must_give_up_leases(now, voters, has_lease) {
+                } else if self.lease_announcements.must_give_up_leases(now, voters, has_lease) {
                     self.switch_to_ctdb(out, timing, Notice::LeasesOff { without: lacking });
                 }
             }
             Rules::TakeoverRuns { leases: Some(timing) } => {
-                if has_lease && is_calm && self.lease_words.are_leases_possible(voters) {
+                if has_lease && is_calm && self.lease_announcements.are_leases_possible(voters) {
                     self.rules = Rules::by_lease(timing);
                     out.notice(Notice::LeasesOn);
                     out.notice(Notice::LeaseTaken);
@@ -515,7 +515,7 @@ impl Daemon {
 
     /// Marks the nodes that have withdrawn, or have failed to show support for leases in time.
     fn detect_nodes_without_leases(&mut self, now: Instant) {
-        for (pnn, peer) in self.lease_words.peers.iter_mut() {
+        for (pnn, peer) in self.lease_announcements.peers.iter_mut() {
             // Silence proves nothing if the node sends nothing else either.
             if peer.has_withdrawn() || (peer.has_missed_announcement(now) && self.keepalive.has_heard(*pnn)) {
                 peer.lacks_leases = true;
@@ -538,12 +538,12 @@ impl Daemon {
 
     /// Broadcasts this node's announcement if it has changed, or if the others need a new reading of its clock.
     fn announce_if_due(&mut self, now: Instant, out: Out<'_>, announcement: Announcement) {
-        let has_changed = announcement != self.lease_words.own;
-        let is_due = now.since(self.lease_words.broadcast_at) >= READING_INTERVAL;
+        let has_changed = announcement != self.lease_announcements.own;
+        let is_due = now.since(self.lease_announcements.broadcast_at) >= READING_INTERVAL;
         if has_changed || is_due {
-            self.lease_words.own = announcement;
-            self.lease_words.broadcast_at = now;
-            self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_words.encode_announcement(now));
+            self.lease_announcements.own = announcement;
+            self.lease_announcements.broadcast_at = now;
+            self.tell(out, Pnn::BROADCAST_CONNECTED, &self.lease_announcements.encode_announcement(now));
         }
     }
 }
