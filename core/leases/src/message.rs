@@ -1,4 +1,4 @@
-//! The messages of the lease protocol, and their wire format (version 2).
+//! The messages of the lease protocol.
 //!
 //! Each message is one datagram, which may be lost, delayed or duplicated. Three exchanges keep an address on one node:
 //!
@@ -12,29 +12,24 @@
 //! A delayed message must not be mistaken for a current one. So messages name the [`Term`] of their leader, the number of the
 //! request that they answer, and the *incarnation* of their node, a number that increases with each start and each lost lease.
 //!
-//! A decoder ignores trailing bytes, so that later releases can append fields. But `core/cluster` already appends its own
-//! (`transport/datagram.rs`): a trailer to every datagram, and address lists to grants. It finds those lists at a fixed offset,
-//! `GRANT_BYTES`, so a new field in `Grant` would break it. `docs/development/lease-protocol.md` lists the bytes.
-//!
-//! The cluster machine and the CTDB machine encode and decode the datagrams. `dispatch.rs` routes each message to its handler,
-//! except the two about node lists, which `membership.rs` handles. A report's address lists are in `lists.rs`.
+//! A new message or field also needs its bytes in `message/wire.rs`, where the compiler insists on every field. `dispatch.rs`
+//! routes each message to its handler, except the two about node lists, which `membership.rs` handles. Recordings store these
+//! types, so a renamed field or variant needs an `alias`.
 
 mod obsolete;
 pub mod text;
+mod wire;
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::bytes::layout::{By, Form as _, layouts, variants};
-use standin_base::bytes::{DecodeError, Reader, Writer};
 use standin_base::time::Duration;
 
 pub use self::obsolete::ObsoleteHeartbeat;
 use super::Member;
+use super::lists::CheckResults;
 pub use super::lists::{Addresses, Lists};
-use super::lists::{CheckResults, put_addresses, take_addresses};
 use super::members::Members;
 use super::node_list::{ListVersion, NodeList};
 use super::ranks::Rank;
@@ -131,7 +126,7 @@ pub enum Message {
     /// lease until the requested time has passed.
     #[cfg_attr(feature = "serde", serde(alias = "Answer"))]
     Grant {
-        /// The number of the granted heartbeat; 0 is a denial.
+        /// The number of the granted heartbeat; 0 (`DENIAL` in `heartbeat.rs`) is a denial. Heartbeats count from 1.
         number: u64,
         /// The requester's incarnation.
         #[cfg_attr(feature = "serde", serde(alias = "life"))]
@@ -202,8 +197,8 @@ pub enum Message {
         /// The node that should campaign first.
         successor: Option<Member>,
     },
-    /// Announces a revocation: a majority has confirmed that this incarnation's lease expired. With the zero term it
-    /// is a [death notice](super::Leases::death_notice).
+    /// Announces a revocation: a majority has confirmed that this incarnation's lease expired. With `Term::default()` it
+    /// is a [death notice](super::Leases::death_notice) instead, sent for a node whose daemon has ended.
     #[cfg_attr(feature = "serde", serde(alias = "Gone"))]
     Revocation {
         /// The revoked node.
@@ -255,15 +250,6 @@ pub enum Message {
     },
 }
 
-/// The number that begins each datagram: `SLEA` in ASCII.
-const MAGIC: u32 = 0x534c_4541;
-/// The version of this format.
-const VERSION: u32 = 2;
-/// The previous version, which this release never sends.
-const OBSOLETE_VERSION: u32 = 1;
-/// The kind of [`Message::ServedElsewhere`], which has the same layout in both versions.
-const SERVED_ELSEWHERE: u32 = 11;
-
 /// A decoded datagram: a message with its header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
@@ -276,162 +262,19 @@ pub struct Envelope {
 }
 
 impl Message {
-    /// Appends the datagram to `out`. `voters` identifies the sender's voter list.
-    pub fn encode(&self, from: Member, voters: u64, out: &mut Vec<u8>) {
-        let mut out = Writer::new(out);
-        out.all_u32_le([MAGIC, VERSION, from.0]);
-        out.u64_le(voters);
-        Version2.put(&mut out, self);
-    }
-
     /// If this is a heartbeat with address lists, returns their digest and a copy of the heartbeat without them. That shorter copy
     /// suffices for a receiver that has acknowledged the digest.
     #[must_use]
     pub fn without_lists(&self) -> Option<(u64, Self)> {
-        if let &Self::Heartbeat { number, requested: asks, term, ref report, excluded: shuns } = self
+        if let &Self::Heartbeat { number, requested, term, ref report, excluded } = self
             && report.lists.is_some()
         {
             let report = Report { lists: None, ..*report };
-            Some((report.digest, Self::Heartbeat { number, requested: asks, term, report, excluded: shuns }))
+            Some((report.digest, Self::Heartbeat { number, requested, term, report, excluded }))
         } else {
             None
         }
     }
-
-    /// Decodes a datagram.
-    ///
-    /// # Errors
-    /// If the datagram is not of this protocol and version, or is truncated.
-    pub fn decode(datagram: &[u8]) -> Result<Envelope, DecodeError> {
-        let mut reader = Reader::new(datagram);
-        let magic = reader.u32_le()?;
-        let version = reader.u32_le()?;
-        let unknown_format = DecodeError::BadValue { field: "version", value: version.into() };
-        if magic != MAGIC {
-            return Err(unknown_format);
-        }
-
-        let sender = Member(reader.u32_le()?);
-        let voters = reader.u64_le()?;
-
-        // A pair of 0.8.0 in CTDB mode sends this warning only in version 1, and nodes with a longer nodes file must obey it.
-        let is_obsolete_warning =
-            version == OBSOLETE_VERSION && reader.clone().u32_le() == Ok(SERVED_ELSEWHERE);
-        if version != VERSION && !is_obsolete_warning {
-            return Err(unknown_format);
-        }
-
-        let message = Version2.take(&mut reader)?;
-        Ok(Envelope { from: sender, voters, message })
-    }
-}
-
-// This table defines the codec `Version2`, whose `put` and `take` write and read a message without its header. Each row gives
-// the number of a kind of message, and its fields in the order on the wire. A field is encoded by the codec after its colon, or
-// else by the usual codec of its type, which for a number is little endian. "kind" names the field in the error for an unknown
-// number. Both macros and `By` are from `standin_base::bytes::layout`. A row that omits a field does not compile.
-variants! {
-    struct Version2 for Message by "kind";
-    1 => Heartbeat { number, requested: MICROS, term, excluded: MEMBERS, report: REPORT };
-    2 => Grant { number, incarnation, term, known_digest };
-    3 => Revoked { incarnation };
-    4 => ExpiryQuery { node, number, term, validity: MICROS };
-    5 => ExpiryConfirmation { node, number, term };
-    6 => Candidate { is_binding: FLAG, reaches, term };
-    7 => Vote { is_binding: FLAG, term, report: REPORT };
-    8 => Resigned { successor: MEMBER_OR_NONE, term };
-    9 => Assignment { term, incarnation, granted_heartbeat, number, addresses: By(put_addresses, take_addresses) };
-    10 => Revocation { node, incarnation, term };
-    11 => ServedElsewhere { by_sender: FLAG };
-    12 => NodeList { is_committed: FLAG, list };
-    13 => ListStored { version };
-}
-
-// The usual codecs of these types write the listed fields in this order. The macro also gives them `encode` and `decode`.
-layouts! {
-    Member { 0 }
-    Term { number, leader, incarnation }
-    ListVersion { number, term }
-}
-
-// Each `By` is a codec made of two functions: the first writes a value, and the second reads it.
-
-/// A duration as a u64 of microseconds.
-const MICROS: By<Duration> =
-    By(|out, duration| out.u64_le(duration.0), |reader| reader.u64_le().map(Duration));
-/// A `bool` as a u32 of 0 or 1.
-const FLAG: By<bool> = By(|out, flag| out.u32_le(u32::from(*flag)), |reader| Ok(reader.u32_le()? != 0));
-/// A node's number, or [`NO_MEMBER`].
-const MEMBER_OR_NONE: By<Option<Member>> = By(put_optional_member, take_optional_member);
-/// A set of nodes as 256 bits.
-const MEMBERS: By<Members> = By(put_members, take_members);
-/// The fixed fields of a report, followed by its address lists.
-const REPORT: By<Report> = By(put_report, take_report);
-
-/// The node number that stands for `None`.
-const NO_MEMBER: u32 = u32::MAX;
-
-fn put_optional_member(out: &mut Writer<'_>, member: &Option<Member>) {
-    out.u32_le(member.map_or(NO_MEMBER, |member| member.0));
-}
-
-fn take_optional_member(reader: &mut Reader<'_>) -> Result<Option<Member>, DecodeError> {
-    match reader.u32_le()? {
-        NO_MEMBER => Ok(None),
-        number => Ok(Some(Member(number))),
-    }
-}
-
-fn put_members(out: &mut Writer<'_>, members: &Members) {
-    for bits in members.0 {
-        out.u64_le(bits);
-    }
-}
-
-fn take_members(reader: &mut Reader<'_>) -> Result<Members, DecodeError> {
-    Ok(Members([reader.u64_le()?, reader.u64_le()?, reader.u64_le()?, reader.u64_le()?]))
-}
-
-fn put_report(out: &mut Writer<'_>, report: &Report) {
-    let Report { incarnation, assignment, leased, hears, reaches, flags, digest, lists } = report;
-    out.u64_le(*incarnation);
-    out.u64_le(*assignment);
-    out.u32_le(u32::from(*leased));
-    MEMBERS.put(out, hears);
-    MEMBERS.put(out, reaches);
-    out.u64_le(*flags);
-    out.u64_le(*digest);
-
-    // The length of the lists precedes them. Zero can mean that they are omitted, because even empty lists take some bytes.
-    let length_position = out.position();
-    out.u32_le(0);
-    if let Some(lists) = lists {
-        lists.encode(out);
-        let length = out.position() - length_position - size_of::<u32>();
-        out.patch_count_le(length_position, length);
-    }
-}
-
-fn take_report(reader: &mut Reader<'_>) -> Result<Report, DecodeError> {
-    let mut report = Report {
-        incarnation: reader.u64_le()?,
-        assignment: reader.u64_le()?,
-        leased: reader.u32_le()? != 0,
-        hears: MEMBERS.take(reader)?,
-        reaches: MEMBERS.take(reader)?,
-        flags: reader.u64_le()?,
-        digest: reader.u64_le()?,
-        lists: None,
-    };
-
-    let encoded_lists = reader.counted_le()?;
-    if !encoded_lists.is_empty() {
-        // The receiver computes the digest itself, so that it never acknowledges lists other than those that it has read.
-        let decoded = Lists::decode(encoded_lists)?;
-        report.digest = decoded.digest;
-        report.lists = Some(decoded.lists);
-    }
-    Ok(report)
 }
 
 #[cfg(test)]

@@ -1,23 +1,28 @@
 //! The list of a cluster's nodes and voters, which the nodes agree on and store on disk.
 //!
 //! The list decides what a majority is. Every message carries the [name](NodeList::name) of its sender's list, and a voter
-//! grants only under its own, so all grants of one lease come from the same set of voters. This file is only the data
-//! and its wire format. The [membership](crate::membership) decides when one list replaces another.
+//! grants only under its own, so all grants of one lease come from the same set of voters. This file has the data and
+//! the steps that edit it. The [membership](crate::membership) decides which steps are safe, and when one list replaces
+//! another.
 //!
 //! - A node's *number* ([`Member`]) stays the same while others join and leave.
 //! - A *joining* node is listed, but has no vote yet. A *leaving* node is listed, but no longer configured.
 //! - An *initial* list is taken from a configuration. A *committed* one has a version, from a leader or from a force.
 //! - A *forced quorum* is an operator's override that makes the surviving nodes the only voters. The others are *lost*.
 //! - A *pair* is two voters under the *two-node rule*: either of them is a quorum.
+//! - A [`Term`] is one leader's period in office. Its `incarnation` identifies the leader's run, and begins at the time of day.
 //!
-//! `node_list_file.rs` has the text on disk, whose *formats* 1 to 4 have added the optional fields one by one. A `Term`
-//! (`message.rs`) is one leader's period in office. Its `incarnation` identifies the leader's run, and begins at the time of day.
+//! A new field of [`NodeList`] also needs a place in messages (`node_list/wire.rs`) and on disk (`node_list_file.rs`, whose
+//! *formats* 1 to 4 have added the optional fields one by one). It must not change the name of an existing list, or nodes of
+//! different releases would stop granting to each other.
+
+mod wire;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use standin_base::bytes::{DecodeError, Reader, Wire, Writer};
+use standin_base::bytes::Writer;
 use standin_base::sorted::SortedMap;
 
 use super::Member;
@@ -27,7 +32,11 @@ use super::message::Term;
 /// The most nodes in a list.
 pub const NODES_MAX: usize = 256;
 
-/// The bits of a term's number that count elections. Those above them are the [generation](NodeList::generation).
+/// Every node's number is below this. The bound only rejects damaged input, and is generous: a new node gets the lowest free
+/// number.
+const NUMBER_LIMIT: usize = NODES_MAX * 2;
+
+/// How many low bits of a term's number count elections. Those above them are the [generation](NodeList::generation).
 pub const GENERATION_SHIFT: u32 = 24;
 
 /// The version of a list; a later list has a greater one. The default marks a list taken from the configuration, which
@@ -250,8 +259,7 @@ impl NodeList {
         let address = entry.address;
         let is_host =
             !address.is_unspecified() && !address.is_multicast() && address == address.to_canonical();
-        // This bound only rejects damaged input. It is generous: `admit` takes the lowest free number.
-        let is_valid_number = (member.0 as usize) < NODES_MAX * 2;
+        let is_valid_number = (member.0 as usize) < NUMBER_LIMIT;
         if !is_host || !is_valid_number || self.find(address).is_some() {
             return None;
         }
@@ -297,7 +305,8 @@ impl NodeList {
         self.unmark_lost(member);
     }
 
-    /// States whether the two-node rule applies, if there are two voters.
+    /// States whether the two-node rule applies, if there are two voters. `promote` and `remove` do not update that, so call
+    /// this after them.
     pub(super) fn set_two_node_rule(&mut self, applies: bool) {
         self.two_node_rule = if self.voters().count() == 2 { Some(applies) } else { None };
     }
@@ -327,7 +336,7 @@ impl NodeList {
         self.forced.as_ref().is_some_and(|forced| count >= forced.majority as usize)
     }
 
-    /// Makes the nodes for which `survives` is true the only voters.
+    /// Makes the nodes for which `survives` is true the only voters. The caller gives the list a version of a new generation.
     pub(super) fn force(&mut self, survives: impl Fn(&Entry) -> bool) {
         let majority = self.majority() as u32;
         let forced = self.forced.get_or_insert(Forced { lost: BTreeSet::new(), majority });
@@ -358,150 +367,11 @@ impl NodeList {
     }
 }
 
-// On the wire, a list is its version and its nodes. Optional sections follow in this order, each after its tag.
-const IDENTITY_TAG: [u8; 4] = *b"CLID";
-const FORCED_TAG: [u8; 4] = *b"FRCD";
-const QUORUM_TAG: [u8; 4] = *b"QRUM";
-
-// The flags of an entry on the wire.
-const VOTES: u8 = 1;
-const STAYS: u8 = 2;
-const IS_IPV6: u8 = 4;
-
-impl Wire for NodeList {
-    fn encode(&self, out: &mut Writer<'_>) {
-        self.encode_version_and_nodes(out);
-
-        if let Some(Identity { founded, first_list }) = self.identity {
-            out.bytes(&IDENTITY_TAG);
-            out.u64_le(founded);
-            out.u64_le(first_list);
-        }
-        if let Some(forced) = &self.forced {
-            out.bytes(&FORCED_TAG);
-            forced.encode(out);
-        }
-        if let Some(applies) = self.two_node_rule {
-            // The byte is the size of the quorum of the two voters.
-            let quorum = if applies { 1 } else { 2 };
-            out.bytes(&QUORUM_TAG);
-            out.u8(quorum);
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut list = Self::decode_version_and_nodes(from)?;
-
-        if take_tag(from, IDENTITY_TAG) {
-            list.identity = Some(Identity { founded: from.u64_le()?, first_list: from.u64_le()? });
-        }
-        if take_tag(from, FORCED_TAG) {
-            list.forced = Some(Forced::decode(from)?);
-        }
-        if take_tag(from, QUORUM_TAG) {
-            let quorum = from.u8()?;
-            list.set_two_node_rule(quorum == 1);
-        }
-        Ok(list)
-    }
-}
-
-impl NodeList {
-    fn encode_version_and_nodes(&self, out: &mut Writer<'_>) {
-        self.version.term.encode(out);
-        out.all_u32_le([self.version.number, self.nodes.len() as u32]);
-
-        for (member, entry) in &self.nodes {
-            out.u32_le(member.0);
-            entry.encode(out);
-        }
-    }
-
-    fn decode_version_and_nodes(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let version = ListVersion { term: Term::decode(from)?, number: from.u32_le()? };
-        let count = decode_node_count(from, "nodes")?;
-
-        let mut list = Self { version, ..Self::default() };
-        for _ in 0..count {
-            let member = Member(from.u32_le()?);
-            let entry = Entry::decode(from)?;
-            list.add(member, entry).ok_or(DecodeError::BadValue { field: "node", value: member.0.into() })?;
-        }
-
-        if list.voters().next().is_none() {
-            return Err(DecodeError::BadValue { field: "voters", value: 0 });
-        }
-        Ok(list)
-    }
-}
-
-impl Entry {
-    fn encode(&self, out: &mut Writer<'_>) {
-        let votes = if self.votes { VOTES } else { 0 };
-        let stays = if self.stays { STAYS } else { 0 };
-        let family = if self.address.is_ipv6() { IS_IPV6 } else { 0 };
-        out.u8(votes | stays | family);
-
-        match self.address {
-            IpAddr::V4(ipv4) => out.bytes(&ipv4.octets()),
-            IpAddr::V6(ipv6) => out.bytes(&ipv6.octets()),
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let flags = from.u8()?;
-        let address = if flags & IS_IPV6 == 0 {
-            IpAddr::from(*from.array::<4>()?)
-        } else {
-            IpAddr::from(*from.array::<16>()?)
-        };
-        Ok(Self { address, votes: flags & VOTES != 0, stays: flags & STAYS != 0 })
-    }
-}
-
-impl Forced {
-    fn encode(&self, out: &mut Writer<'_>) {
-        out.all_u32_le([self.majority, self.lost.len() as u32]);
-        for member in &self.lost {
-            out.u32_le(member.0);
-        }
-    }
-
-    fn decode(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let majority = from.u32_le()?;
-        let count = decode_node_count(from, "lost nodes")?;
-
-        let mut lost = BTreeSet::new();
-        for _ in 0..count {
-            lost.insert(Member(from.u32_le()?));
-        }
-        Ok(Self { lost, majority })
-    }
-}
-
-/// Reads a number of nodes, which must not exceed [`NODES_MAX`]. `field` names it in the error.
-fn decode_node_count(from: &mut Reader<'_>, field: &'static str) -> Result<u32, DecodeError> {
-    let count = from.u32_le()?;
-    if count as usize > NODES_MAX {
-        return Err(DecodeError::BadValue { field, value: count.into() });
-    }
-    Ok(count)
-}
-
-/// Consumes `tag` if it comes next, and returns whether it did.
-fn take_tag(from: &mut Reader<'_>, tag: [u8; 4]) -> bool {
-    let mut ahead = *from;
-    let is_next = ahead.array() == Ok(&tag);
-    if is_next {
-        *from = ahead;
-    }
-    is_next
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::collection::btree_map;
     use proptest::prelude::*;
+    use standin_base::bytes::Wire as _;
 
     use super::*;
 

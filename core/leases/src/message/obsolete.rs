@@ -9,10 +9,12 @@
 
 use standin_base::bytes::Reader;
 
-use super::{MAGIC, OBSOLETE_VERSION};
+use super::wire::{MAGIC, OBSOLETE_VERSION};
 
 /// The kind of a heartbeat in version 1.
 const HEARTBEAT: u32 = 1;
+/// Stands in a header instead of the identifier of a voter list.
+const NO_VOTER_LIST: u64 = 0;
 /// The size of the fields between a heartbeat's kind and the number of its addresses.
 const SKIPPED_BYTES: usize = 52;
 
@@ -43,7 +45,7 @@ impl ObsoleteHeartbeat {
         let _sender = reader.u32_le().ok()?;
         let voters = reader.u64_le().ok()?;
         let kind = reader.u32_le().ok()?;
-        if voters == 0 || kind != HEARTBEAT {
+        if voters == NO_VOTER_LIST || kind != HEARTBEAT {
             return None;
         }
 

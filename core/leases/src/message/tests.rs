@@ -1,12 +1,15 @@
 //! Tests of the wire format: random messages survive encoding, arbitrary bytes cause no panic, and version 1 is recognised.
 //!
-//! The format is in `message.rs`, that of the address lists in `lists.rs`, and the reader for version 1 in `obsolete.rs`.
+//! The format is in `wire.rs`, that of the address lists in `lists.rs`, and the reader for version 1 in `obsolete.rs`.
 
+use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr};
 
 use proptest::prelude::*;
 use proptest::sample::Index;
+use standin_base::bytes::Writer;
 
+use super::wire::{MAGIC, OBSOLETE_VERSION, SERVED_ELSEWHERE, VERSION};
 use super::*;
 
 /// The sender of all datagrams in these tests.

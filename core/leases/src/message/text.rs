@@ -1,7 +1,7 @@
 //! Describes each message in a few words, for the simulator's traces and pages. No decision depends on these texts.
 //!
-//! `core/cluster/src/wire_text.rs` and the simulators call `describe`. `message.rs` explains each message. A `Member`, printed
-//! as `node.0`, is a node's number, and a grant for heartbeat 0 is a denial.
+//! `core/cluster/src/wire_text.rs` and the simulators call `describe`. A `Member`, printed as `node.0`, is a
+//! node's number.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use super::{Message, Report, Term};
+use crate::heartbeat::DENIAL;
 
 /// The most addresses that a text names.
 const NAMED_MAX: usize = 4;
@@ -17,7 +18,7 @@ const NAMED_MAX: usize = 4;
 pub fn describe(message: &Message) -> String {
     match message {
         Message::Heartbeat { number, report, .. } => describe_heartbeat(*number, report),
-        Message::Grant { number: 0, .. } => "grant denied".into(),
+        Message::Grant { number: DENIAL, .. } => "grant denied".into(),
         Message::Grant { number, .. } => format!("grant {number}"),
         Message::Revoked { .. } => "your lease is revoked".into(),
         Message::ExpiryQuery { node, .. } => format!("has the grant to node {} expired?", node.0),
