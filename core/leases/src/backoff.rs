@@ -18,21 +18,13 @@
 //!    first live voter retries as usual, and each further one waits two validities of a vote longer. A congested node also
 //!    waits four times as long for its votes.
 //!
-//! # Context
+//! The *regular* interval is `timing.heartbeat`, the *quick* one `timing.retry`. They are normally 100 and 15 ms, and a lease
+//! lasts 380 ms. A *holder* is a node with a lease, and a peer is *live* while it has an unexpired grant from this node. In its
+//! *start-up silence* a node does not grant, because it has forgotten its earlier grants.
 //!
-//! `heartbeat.rs` calls `schedule_retry` for each heartbeat that it sends, and cancels the retry once a quorum has
-//! granted that one. `dispatch.rs` calls `on_majority_grant`, and `election.rs` applies rule 4. This file uses:
-//!
-//! - `timing` (`timing.rs`): `heartbeat` is the *regular* interval, `retry` the *quick* one, and `lease` the length of a
-//!   lease. They are normally 100, 15 and 380 ms.
-//! - `heartbeats` (`heartbeat.rs`): when the last heartbeat was sent, and when the next is due. `send_at` only sets that
-//!   time.
-//! - `quarantine.end()`: the end of the *start-up silence*, in which a node does not grant, vote or confirm an expiry,
-//!   because it has forgotten its earlier grants.
-//! - `holdings.kept_until()`: `Some` while addresses stay on the host, silenced, after the end of a lease (`lapse.rs`).
-//! - `is_live`: whether a peer has an unexpired grant from this node.
-//!
-//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
+//! This file owns [`Backoff`], and otherwise only moves the time of the next heartbeat (`heartbeats.send_at`). `heartbeat.rs`
+//! calls `schedule_retry` for each heartbeat that it sends, and cancels the retry once a quorum has granted that one.
+//! `dispatch.rs` calls `on_majority_grant`, and `election.rs` applies rule 4.
 
 use standin_base::time::{Duration, Instant};
 
@@ -41,6 +33,12 @@ use super::{Leases, Plant};
 
 /// How many final retries one period of congestion allows.
 const FINAL_RETRIES: u8 = 3;
+
+/// For how many validities of a vote the campaign of a congested node stays open. One is normally 100 ms.
+const CONGESTED_CAMPAIGN_LENGTH: u64 = 4;
+
+/// For how many validities of a vote a node waits for each earlier voter: one for its pre-vote, and one for its vote.
+const VALIDITIES_PER_EARLIER_VOTER: u64 = 2;
 
 /// What a node remembers in order to slow its retries down.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -56,6 +54,22 @@ pub(super) struct Backoff {
     /// `schedule_retry` sets it, `cancel_retry` in `heartbeat.rs` clears it, and `heartbeat_due` there applies it.
     /// `Instant::START` means that there is no such limit.
     pub(super) not_before: Instant,
+}
+
+impl Backoff {
+    fn count_final_retry(&mut self) {
+        self.final_retries = FINAL_RETRIES.min(self.final_retries + 1);
+    }
+
+    const fn has_final_retries_left(&self) -> bool {
+        self.final_retries < FINAL_RETRIES
+    }
+
+    /// Shifts the times for the model checker: see [`relative`](super::relative). Deadlines that have passed become
+    /// equal.
+    pub(super) fn shift(&mut self, shift: &Shift) {
+        shift.deadline(&mut self.not_before);
+    }
 }
 
 impl Leases {
@@ -80,11 +94,14 @@ impl Leases {
                 // `on_majority_grant` also calls this function, without having sent a heartbeat.
                 let has_sent_final_retry = sent_at == now && now >= final_from;
                 if has_sent_final_retry {
-                    self.backoff.final_retries = FINAL_RETRIES.min(self.backoff.final_retries + 1);
+                    self.backoff.count_final_retry();
                 }
 
-                let has_final_retries_left = self.backoff.final_retries < FINAL_RETRIES;
-                if has_final_retries_left { final_from.max(quick).min(regular) } else { regular }
+                if self.backoff.has_final_retries_left() {
+                    final_from.max(quick).min(regular)
+                } else {
+                    regular
+                }
             }
             // Any other holder uses the interval for its cluster's size, and the quick one at the end of its lease (rule 3).
             Some(final_from) => final_from.clamp(quick, scaled),
@@ -99,14 +116,17 @@ impl Leases {
         self.backoff.not_before = if is_large_cluster { due.min(scaled) } else { Instant::START };
     }
 
-    /// The time from which three quick retries just fit before the end of the lease; `None` without a lease.
+    /// The time from which `FINAL_RETRIES` quick retries just fit before the end of the lease; `None` without a lease.
     fn final_retries_begin(&self) -> Option<Instant> {
         let lease_end = self.lease_end()?;
         // The retries leave 2.5, 1.5 and 0.5 intervals before the end, so the last has half an interval for its grants.
-        Some(Instant(lease_end.0.saturating_sub(self.timing.retry.0 * 5 / 2)))
+        let half_intervals = 2 * u64::from(FINAL_RETRIES) - 1;
+        Some(Instant(lease_end.0.saturating_sub(self.timing.retry.0 * half_intervals / 2)))
     }
 
     /// The retry interval for the size of the cluster (rule 3).
+    ///
+    /// It must never be below the quick one, or the `clamp` in `schedule_retry` would panic.
     pub(super) fn retry_interval(&self, now: Instant) -> Duration {
         let all_peers = self.voters().len().saturating_sub(1);
         // A small cluster never scales the interval, so its live peers need not be counted.
@@ -131,11 +151,14 @@ impl Leases {
         let failing_since = if is_silent { first_attempt } else { first_attempt.max(silence_end) };
         let failing_for = now.since(failing_since);
 
+        // After a lease has ended, its addresses may stay on the host for a while, silenced by the fence.
+        let keeps_addresses = self.holdings.kept_until().is_some();
+
         // A node that waits for a cluster with other voters (`foreign_lists.rs`) keeps the quick interval: it may learn
         // only from the replies to its heartbeats that it has to go on waiting.
         let interval = if failing_for.times(4) < timing.lease || self.defers_to_foreign_list(now) {
             timing.retry
-        } else if failing_for.times(2) < timing.lease || self.holdings.kept_until().is_some() {
+        } else if failing_for.times(2) < timing.lease || keeps_addresses {
             timing.retry.times(2).min(timing.heartbeat)
         } else {
             timing.heartbeat
@@ -152,7 +175,7 @@ impl Leases {
         }
 
         let soon = now.max(self.heartbeats.sent_at() + self.timing.retry);
-        self.heartbeats.send_at(self.heartbeats.due().min(soon));
+        self.heartbeats.send_no_later_than(soon);
     }
 
     /// Records that a majority has just granted the heartbeat that was sent at `sent_at` (rule 2).
@@ -179,8 +202,12 @@ impl Leases {
 
     /// For how many validities of a vote a campaign stays open. Over a slow link, votes take longer than one (rule 4).
     pub(super) fn campaign_length(&self) -> u64 {
-        // One validity is normally 100 ms. The planted bug needs a campaign that times out, so it never gets the four.
-        if self.backoff.is_congested && !self.plants.has(Plant::CandidateCountsAsLeader) { 4 } else { 1 }
+        // This deliberate bug for the tests needs a campaign that times out. A daemon has no such bugs.
+        if self.backoff.is_congested && !self.plants.has(Plant::CandidateCountsAsLeader) {
+            CONGESTED_CAMPAIGN_LENGTH
+        } else {
+            1
+        }
     }
 
     /// For how many validities of a vote this node postpones its next campaign (rule 4).
@@ -193,8 +220,7 @@ impl Leases {
         }
 
         let earlier_voters = self.others().filter(|other| *other < self.me && self.is_live(now, *other));
-        // Two validities for each, so that an earlier voter has time for its pre-vote and its vote.
-        2 * earlier_voters.count() as u64
+        VALIDITIES_PER_EARLIER_VOTER * earlier_voters.count() as u64
     }
 }
 
@@ -202,14 +228,6 @@ impl Leases {
 fn retry_factor(peers: usize, quorum: usize) -> u64 {
     let spare = (peers + 1).saturating_sub(quorum);
     (spare.pow(2) / peers.max(1)) as u64
-}
-
-impl Backoff {
-    /// Shifts the times for the model checker: see [`relative`](super::relative). Deadlines that have passed become
-    /// equal.
-    pub(super) fn shift(&mut self, shift: &Shift) {
-        shift.deadline(&mut self.not_before);
-    }
 }
 
 #[cfg(test)]
@@ -267,7 +285,6 @@ mod tests {
     /// Each peer grants the heartbeat with this number, and stays live by getting a grant itself.
     fn receive_grants(leases: &mut Leases, now: Instant, nodes: u32, number: u64) {
         for peer in (1..nodes).map(Member) {
-            // The peer's first incarnation sends the heartbeat, and `true` makes it eligible for a grant.
             let heartbeat = HeartbeatId { incarnation: 1, number };
             let length = Timing::NORMAL.requested();
             leases

@@ -19,12 +19,12 @@
 //! A file that has lost rows has fewer voters, and its node could take itself for a quorum. So a damaged file is refused.
 //! Without a checksum only some such cuts show here, and the [membership](crate::membership) deals with the others.
 //!
-//! A row has a node's number and address, `votes` if it is a voter, and `stays` unless it is leaving. `node_list.rs` explains
-//! the fields. A *pair* is two voters of which either is a quorum, and a list's *name* is the digest of its version and nodes.
+//! A row has a node's number and address, `votes` if it is a voter, and `stays` unless it is leaving. A *pair* is two voters of
+//! which either is a quorum, and a list's *name* is the digest of its version and nodes.
 //!
-//! This file does no I/O. The cluster machine calls `open` when it starts (`boot.rs`), and `write` for each
-//! `Effect::StoreList`. `open` sets `NodeList::lacks_checksum` for formats 1 to 3, which `membership/older_lists.rs` acts on.
-//! A `Piece` is a line with its position, and a `Problem` is an error at such a position.
+//! A new field goes just before `sum`, in both `format_fields` and `parse_fields`, so that earlier releases can still read the file.
+//!
+//! This file does no I/O. The cluster machine calls `open` when it starts, and `write` whenever it has to store a list.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -73,8 +73,8 @@ fn format_fields(list: &NodeList) -> String {
         let numbers: Vec<String> = lost.iter().map(|member| member.0.to_string()).collect();
         fields += &format!(" forced {majority} {}", numbers.join(","));
     }
-    if let Some(applies) = list.two_node_rule {
-        fields += if applies { " quorum 1" } else { " quorum 2" };
+    if let Some(is_pair) = list.two_node_rule {
+        fields += if is_pair { " quorum 1" } else { " quorum 2" };
     }
     fields
 }
@@ -106,7 +106,8 @@ pub fn without_checksum(text: &str) -> String {
     format!("{fields}{after_sum}")
 }
 
-/// Reads the list that a host has stored. The `configured` nodes help to notice a cut in a file without a checksum.
+/// Reads the list that a host has stored. The `configured` nodes help to notice a cut in a file without a checksum. Such a list
+/// has `lacks_checksum` set, so that the membership does not rely on it being whole.
 ///
 /// # Errors
 /// Where and how the file is damaged, with the remedy.
@@ -186,6 +187,7 @@ fn read_header(text: &str) -> Result<NodeList, Problem> {
     Ok(list)
 }
 
+/// The first line with its position. `Piece::problem` makes an error there, from what is wrong and what was expected.
 fn first_line(text: &str) -> Piece<'_> {
     lines(text).next().unwrap_or(Piece::START)
 }
@@ -212,8 +214,9 @@ fn lacks_named_nodes(list: &NodeList) -> bool {
 fn is_part_of_first_list(list: &NodeList, configured: &[IpAddr]) -> bool {
     let Some(identity) = list.identity else { return false };
 
+    let unlisted = configured.iter().filter(|address| list.find(**address).is_none());
     let mut longer = list.clone();
-    for &address in configured.iter().filter(|address| list.find(**address).is_none()) {
+    for &address in unlisted {
         // A first list is made from the configuration: all nodes vote, and are numbered in that order.
         let member = longer.admit(address);
         longer.promote(member);
@@ -242,11 +245,12 @@ fn parse_fields(words: &mut Words<'_>) -> Option<NodeList> {
         list.forced = Some(parse_forced(words)?);
     }
     if take_keyword(words, "quorum") {
-        let quorum: u64 = parse_word(words)?;
-        if !matches!(quorum, 1 | 2) {
-            return None;
-        }
-        list.two_node_rule = Some(quorum == 1);
+        let is_pair = match parse_word::<u64>(words)? {
+            1 => true,
+            2 => false,
+            _ => return None,
+        };
+        list.two_node_rule = Some(is_pair);
     }
     Some(list)
 }

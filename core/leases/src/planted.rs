@@ -5,7 +5,10 @@
 //! take each such condition as false.
 //!
 //! An entry of the table has the variant, and the name that the simulator's `--plant` takes. Its comment describes the
-//! *wrong* behaviour, and the simulator shows it to users.
+//! *wrong* behaviour, and the simulator prints it. A plain `//` comment adds what that text omits, and is not printed.
+//!
+//! Add a new entry at the end: `tests/simulation/leases/main.rs` expects its own seeds to find those before
+//! `AnyTwoVotersAreAPair`.
 
 use standin_base::plants::plants;
 
@@ -15,8 +18,10 @@ pub type Plants = standin_base::plants::Plants<Plant>;
 plants! {
     /// A lease counts from when the grant arrived.
     CountsFromAnswer "lease-counts-from-answer",
+    // Only the fence time is left out: the voter grants the length of its own lease, and still adds the margin for drift.
     /// A grant covers neither clock drift nor the fence.
     NoMargin "lease-without-margin",
+    // Precisely: a lease needs no more grants than there are recently live peers, but at least one. Elections are unaffected.
     /// A majority of the live voters is a quorum.
     LivingMajority "majority-of-the-living",
     /// A node skips its start-up silence.
@@ -109,6 +114,7 @@ plants! {
     StuckListsWait "stuck-lists-wait",
     /// A node ignores the heartbeats of one that has another fence: in a pair too, and although it leads.
     OtherFenceIsIgnored "other-fence-is-ignored",
+    // It also turns off the detection of a second daemon with the same address, which would hide it.
     /// A peer's outdated report that it holds an address is recorded as a move.
     OutdatedReportIsAMove "outdated-report-is-a-move",
     /// After a peer's quick reboot, a command is the first thing to be written to its old stream.
@@ -145,6 +151,7 @@ plants! {
     NeededNodeIsExcluded "needed-node-is-excluded",
     /// The candidate of the latest term counts as its leader, even while it still campaigns.
     CandidateCountsAsLeader "candidate-counts-as-leader",
+    // It also turns off the detection of a second daemon with the same address, which would hide it.
     /// A leader that has missed a node's restart gives the new daemon the addresses that it planned for the old one.
     PlacementOutlivesRestart "placement-outlives-restart",
     /// An expiry query that has overtaken a death notice is repeated only after the usual interval.

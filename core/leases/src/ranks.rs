@@ -40,7 +40,8 @@ pub enum Rank {
 }
 
 impl Rank {
-    /// The ranks that have a list, the highest first.
+    /// The ranks that have a list, the highest first. A new one also needs a field in [`Lists`], a place in their encoding, and
+    /// an entry in `from_ranks` and `set_rank`.
     const LISTED: [Self; 5] = [Self::Full, Self::LastResort, Self::Impaired, Self::CutOff, Self::Useless];
 
     /// Whether the host offers the address, but is impaired or worse.

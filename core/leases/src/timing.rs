@@ -14,42 +14,14 @@
 //! *guard* is a process that removes the addresses. The *kernel fence* gives each address a lifetime that has to be
 //! renewed.
 //!
-//! `Timing` has the intervals that one node uses now. In `core/cluster`, `TimingProfile` is the option from which it is made,
-//! and `Pace` (`quorum/timing.rs`) is the state that decides when to use which. The *limit* is the longest grant that a
-//! node gives: `LONGEST`, plus an *allowance* for many addresses and the kernel fence (`Timing::longest`), plus an *extension*
-//! for long timings (`long_grants.rs`). The *start-up silence* (`quarantine.rs`) waits out that limit.
+//! The *limit* is the longest grant that a node gives ([`Timing::longest`]). Grants are not stored, so a node that starts gives
+//! none until the limit and the margin for drift have passed. This *start-up silence* must cover everything that the node may
+//! have forgotten: its grants, and its confirmations that a grant has expired.
 //!
-//! # Derived times
-//!
-//! If the option `timing` is a duration, that is the length of the grant with the packet fence. The lease follows from
-//! it, and the other times follow from the lease. The table is in milliseconds:
-//!
-//! | what | for a duration | `"30ms"` | `"2s"` |
-//! |---|---|---|---|
-//! | lease | | 21.2 | 1,776 |
-//! | heartbeat | a quarter of the lease, 100 at most | 5.3 | 100 |
-//! | retry | a third of the heartbeat, from 2 to 15; or 4 % of the lease if that is more, 100 at most | 2 | 71 |
-//! | the guard's fence time | 80 up to a lease of 220, else 200, or the packet fence's if that is more | 80 | 200 |
-//! | repeating a query, a pre-vote or an assignment | shorter in proportion for leases under 220 | × 0.096 | × 1 |
-//! | the validity of a vote; the wait for a better leader | longer in proportion for leases over 380, up to four times | × 1 | × 4 |
-//! | turns to campaign; the first validity of a confirmation; the time between queries | both | × 0.096 | × 4 |
-//!
-//! A node that blocks the leader is excluded after 1 s, a lease, or in a pair the peer timeout, whichever is longest. A
-//! peer with slower heartbeats is given up to 220 ms, whatever the node's own timing. All other durations of the
-//! protocol are the same for every timing.
-//!
-//! With `--fence guard` the fence time is how long the daemon and the guard may take to remove addresses: 200 ms (fast:
-//! 80 ms). The grant is then 598 ms (fast: 310 ms). With more than 666 addresses (fast: 266), the fence time is 0.3 ms
-//! per address.
-//!
-//! A node whose packet fence fails requests the guard's grant in an early heartbeat, and discards the grants that it
-//! has. They do not cover the slower fence, so its running lease ends earlier by the difference, but not before one
-//! more heartbeat interval has passed.
-//!
-//! A node accepts requests for grants of up to 700 ms. Its start-up silence is that limit plus 3 % and 1 ms, which is
-//! 722 ms. With any fence, each address beyond the 666th adds 0.3 ms to the limit; a CTDB node without public addresses
-//! assumes 5,000 addresses. `--fence kernel` adds 2,500 ms to both the limit and the fence time. Long timings raise the
-//! limit too. A reload changes the limit, but not the node's own fence time.
+//! This file has no state. The caller builds a [`Timing`] from [`Timing::NORMAL`], [`Timing::FAST`] or [`Timing::for_failover`],
+//! then applies [`Timing::with_addresses`], and last the fence, unless that is the guard.
+//! `for_failover` has a table of the times that follow from a lease, and `Leases::set_timing` says what a change of fence does
+//! to a running lease.
 
 use standin_base::time::Duration;
 
@@ -108,7 +80,7 @@ pub struct Timing {
     pub retry: Duration,
     /// The length of a lease, counted from when the granted heartbeat was sent.
     pub lease: Duration,
-    /// How long after the lease's end an address may still answer.
+    /// The fence time: how long after the lease's end an address may still answer. The named timings have the guard's.
     pub fence: Duration,
     /// How much the longest grant is extended, because releasing all addresses of a large cluster takes longer.
     #[cfg_attr(feature = "serde", serde(alias = "many"))]
@@ -140,6 +112,22 @@ impl Timing {
 
     /// The timing whose [grant](Self::grant) lasts `failover` [with the packet fence](Self::with_packet_fence). Like
     /// [`NORMAL`](Self::NORMAL), the result has the guard's fence time. `failover` is clamped to the supported range.
+    ///
+    /// The lease follows from the grant, and the other times follow from the lease. The table is in milliseconds:
+    ///
+    /// | what | for a duration | `"30ms"` | `"2s"` |
+    /// |---|---|---|---|
+    /// | lease | | 21.2 | 1,776 |
+    /// | heartbeat | a quarter of the lease, 100 at most | 5.3 | 100 |
+    /// | retry | a third of the heartbeat, from 2 to 15; or 4 % of the lease if that is more, 100 at most | 2 | 71 |
+    /// | the guard's fence time | 80 up to a lease of 220, else 200, or the packet fence's if that is more | 80 | 200 |
+    /// | repeating a query, a pre-vote or an assignment | shorter in proportion for leases under 220 | × 0.096 | × 1 |
+    /// | the validity of a vote; the wait for a better leader | longer in proportion for leases over 380, up to four times | × 1 | × 4 |
+    /// | turns to campaign; the first validity of a confirmation; the time between queries | both | × 0.096 | × 4 |
+    ///
+    /// A node that blocks the leader is excluded after 1 s, a lease, or in a pair the peer timeout, whichever is longest. A
+    /// peer with slower heartbeats is given up to 220 ms, whatever the node's own timing. All other durations of the
+    /// protocol are the same for every timing.
     #[must_use]
     pub const fn for_failover(failover: Duration) -> Self {
         // These steps invert `with_drift` and `with_packet_fence`. All values are microseconds.
@@ -182,6 +170,9 @@ impl Timing {
 
     /// This timing for a cluster of `count` addresses, since thousands take longer to release. Apply it before choosing
     /// a fence.
+    ///
+    /// With more than 666 addresses (fast: 266), the guard's fence time is 0.3 ms per address. With any fence, each address
+    /// beyond the 666th adds 0.3 ms to the limit.
     #[must_use]
     pub fn with_addresses(self, count: usize) -> Self {
         let release_time = RELEASE_TIME.times(count as u64);
@@ -202,12 +193,15 @@ impl Timing {
     /// Whether the kernel removes addresses if no process does.
     #[must_use]
     pub fn has_kernel_fence(&self) -> bool {
-        // No flag records the fence, so this infers it from the fence time that `with_kernel_fence` has added.
+        // No flag records the fence, so this infers it from the fence time that `with_kernel_fence` has added. Every other
+        // fence time must stay below that: the longest is the guard's for the most addresses (5,000), 1.5 s.
         self.fence >= KERNEL_FENCE
     }
 
-    /// The longest grant that any node of such a cluster may request, unless the nodes have
+    /// The limit: the longest grant that any node of such a cluster may request, unless the nodes have
     /// [agreed on longer ones](super::Leases::extend_grants).
+    ///
+    /// A CTDB node without public addresses assumes 5,000 of them. A reload changes the limit, but not the node's own fence time.
     #[must_use]
     pub fn longest(&self) -> Duration {
         let kernel_fence_time = if self.has_kernel_fence() { KERNEL_FENCE } else { Duration::ZERO };
