@@ -2,13 +2,8 @@
 //!
 //! Each heartbeat *echoes* the number of the last one from the other node, and the rule takes a recent echo as consent to
 //! acquire an address. That is safe only if the echo answers this incarnation, and comes from the daemon that could hold the
-//! address. So the partner has to be told from other hosts with its node address:
-//!
-//! - A node of **another pair** may use the same node addresses on its own cable. It is in another cluster, and is no partner.
-//! - A **twin** has founded a cluster of its own, because the two nodes have never exchanged heartbeats. It shares virtual
-//!   IPs with this node, and counts as the partner.
-//! - A **clone** is a copy of the partner's machine. While one daemon holds addresses and another sends the heartbeats, no
-//!   echo counts.
+//! address. The submodule `identity` tells that daemon from other hosts with its node address, such as a *clone* on a copy
+//! of its machine. `fields` encodes the echo.
 //!
 //! `following.rs` creates the `Partner`, `mod.rs` passes it heartbeats, `receiving.rs` passes it beacons, and `pairing.rs`
 //! polls it. It uses:
@@ -18,20 +13,25 @@
 //! - `Leases::apart_at`: when the nodes are *apart*, so that each leads itself, unless heartbeats pass in both directions
 //!   before. `Situation::apart_at` is that time as `Partner::situation` adjusts it for the rule.
 //! - `Leases::silence_end`: the end of the start-up silence, before which this node is not active.
-//! - `Sender` (`frame.rs`): how a beacon describes its node. `founded` identifies its cluster, and `daemon` its process.
+//! - `Leases::hasten_heartbeat`: sends this node's next heartbeat early.
+//! - `Sender` (`frame.rs`): how a beacon describes its node.
 //! - `Peer`: what the partner's heartbeats have shown, such as its address `lists` and the grant that it has `requested`.
 //!
 //! A `Plant` is a bug that a test switches on. In production `plants.has(..)` is false.
+
+mod fields;
+mod identity;
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
-use standin_leases::membership::nodes_digest;
 use standin_leases::message::Report;
 use standin_leases::timing::with_drift;
 use standin_leases::{Leases, Plant, Plants};
 
+use self::fields::EchoField;
+use self::identity::Identity;
 use super::Parts;
 use super::demotions::Demotions;
 use super::frame::{Header, Sender};
@@ -43,17 +43,12 @@ use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::context::{Context, Purpose};
 use crate::quorum::Quorum;
-use crate::transport::datagram;
 use crate::transport::peers::Peer;
 
-/// The tag of the heartbeat's [`EchoField`].
-const ECHO_TAG: u8 = 10;
-/// The tag of the field with the u64 by which the sender's beacons name its daemon.
-const DAEMON_TAG: u8 = 11;
-/// For so long after its last heartbeat or beacon, no node of another cluster can be taken for the partner.
-const PRESENT_FOR: Duration = Duration::from_millis(1_500);
 /// A heartbeat may wait 5 ms for the partner's, and a timer may be late without any stall.
 const TIMER_SLACK: Duration = Duration::from_millis(15);
+/// An echo with this number counts as consent to every assignment, since no heartbeat has a higher one.
+const CONSENT_TO_ALL: u64 = u64::MAX;
 /// The longest grant that this node accepts from another. It is more than any timing, fence and number of addresses need.
 pub(super) const GRANT_MAX: Duration = Duration::from_secs(10);
 
@@ -115,90 +110,6 @@ struct HeartbeatId {
     digest: u64,
 }
 
-/// The field by which a heartbeat echoes the receiver's newest one: two little-endian u64, and a u8.
-#[derive(Clone, Copy)]
-struct EchoField {
-    incarnation: u64,
-    number: u64,
-    /// The sender has an assigned address that it may not acquire yet.
-    awaits_consent: bool,
-}
-
-impl EchoField {
-    fn encode(self) -> [u8; 17] {
-        let mut bytes = [0; 17];
-        bytes[..8].copy_from_slice(&self.incarnation.to_le_bytes());
-        bytes[8..16].copy_from_slice(&self.number.to_le_bytes());
-        bytes[16] = self.awaits_consent.into();
-        bytes
-    }
-
-    fn decode(bytes: &[u8]) -> Option<Self> {
-        let ([incarnation, number, ..], rest) = bytes.as_chunks::<8>() else { return None };
-        Some(Self {
-            incarnation: u64::from_le_bytes(*incarnation),
-            number: u64::from_le_bytes(*number),
-            awaits_consent: rest.first() == Some(&1),
-        })
-    }
-}
-
-/// What tells the partner from other hosts with its node address.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Identity {
-    /// [`Sender::pair`].
-    pair: u32,
-    /// Until when the partner counts as heard, by a heartbeat or by a beacon of the same cluster.
-    present_until: Instant,
-    /// [`Sender::founded`] of the last host with the partner's node address that listed one of this node's virtual IPs.
-    twin: u64,
-    /// The daemon that has sent the newest heartbeat; 0 if that is unknown.
-    daemon: u64,
-    /// The last two daemons whose beacons have held an address, the latest first.
-    holders: [Holder; 2],
-    /// The partner's last beacon came from another cluster.
-    is_twin: bool,
-}
-
-/// A daemon whose beacons have held an address.
-#[derive(Clone, Copy, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Holder {
-    daemon: u64,
-    /// Until when its last such beacon counts.
-    until: Instant,
-}
-
-impl Identity {
-    /// Notes a beacon in which `daemon` holds an address and states this `grant`.
-    fn record_holder(&mut self, now: Instant, daemon: u64, grant: Duration) {
-        // The previous daemon moves to the second place, and the first is overwritten below.
-        if self.holders[0].daemon != daemon {
-            self.holders.swap(0, 1);
-        }
-
-        // A clone with a partner of its own sends this node only its broadcasts, which are further apart than a grant.
-        let pause = if daemon == self.daemon { Duration::ZERO } else { PRESENT_FOR };
-        self.holders[0] = Holder { daemon, until: now + grant + pause };
-    }
-
-    /// The daemon that has sent the newest heartbeat holds nothing.
-    fn forget_holder(&mut self) {
-        for holder in &mut self.holders {
-            if holder.daemon == self.daemon {
-                holder.until = Instant::START;
-            }
-        }
-    }
-
-    /// Whether another daemon holds addresses than the one whose heartbeats arrive, which may then be a clone.
-    fn may_be_cloned(&self, now: Instant) -> bool {
-        self.daemon != 0
-            && self.holders.iter().any(|holder| holder.daemon != self.daemon && now < holder.until)
-    }
-}
-
 impl Partner {
     pub(super) fn new(own: IpAddr, address: IpAddr, plants: Plants) -> Self {
         Self {
@@ -210,7 +121,7 @@ impl Partner {
             answered_at: Instant::START,
             is_logged: false,
             doubted_until: None,
-            identity: Identity { pair: nodes_digest(&[own, address]), ..Identity::default() },
+            identity: Identity::new(own, address),
             stated_grant: Duration::ZERO,
             sender: None,
             demotions: Demotions::default(),
@@ -221,34 +132,26 @@ impl Partner {
 
     /// The digest of the two node addresses, by which beacons tell this pair from others.
     pub(super) const fn pair_digest(&self) -> u32 {
-        self.identity.pair
+        self.identity.pair_digest()
     }
 
     /// Whether the partner has lately been heard as a node of this cluster. Beacons send this as [`Sender::has_partner`].
     pub(super) fn is_present(&self, now: Instant) -> bool {
-        now < self.identity.present_until
+        self.identity.is_present(now)
     }
 
     /// Whether the `sender` of a beacon is this partner, and so follows the pair rule together with this node.
     pub(super) fn is_sender(&self, own: &Sender, sender: &Sender) -> bool {
-        // Other pairs may use the same node addresses on their own cables, so the cluster must be the same.
-        let is_same_cluster = sender.founded == own.founded;
-        // But two nodes that have never exchanged heartbeats have each founded one. They share virtual IPs, and neither
-        // has another partner.
-        let is_twin = sender.founded == self.identity.twin && !own.has_partner && !sender.has_partner;
-        // The two commit their first list one after the other.
-        let both_know_cluster = sender.knows_cluster() && own.knows_cluster();
-        let is_founding = !both_know_cluster && sender.daemon == self.identity.daemon;
-
         sender.is_paired
             && sender.address == self.address
             && sender.may_share_pair(own)
-            && (is_same_cluster || is_founding || is_twin)
+            && self.identity.accepts_cluster_of(own, sender)
     }
 
-    /// Notes that a host with the partner's node address lists one of this node's virtual IPs, so that it may be a twin.
+    /// Notes that a host with the partner's node address lists one of this node's virtual IPs. It may then count as the
+    /// partner even if it is in another cluster.
     pub(super) const fn record_possible_twin(&mut self, sender: &Sender) {
-        self.identity.twin = sender.founded;
+        self.identity.record_possible_twin(sender);
     }
 
     /// Takes in the header of the partner's beacon.
@@ -256,13 +159,7 @@ impl Partner {
         self.stated_grant = from.grant;
         self.sender = Some(from.sender);
         self.demotions.record_partner_flag(now, from);
-
-        let both_know_cluster = from.sender.knows_cluster() && own.knows_cluster();
-        let is_same_cluster = from.sender.founded == own.founded;
-        self.identity.is_twin = both_know_cluster && !is_same_cluster;
-        if both_know_cluster && is_same_cluster {
-            self.identity.present_until = now + PRESENT_FOR;
-        }
+        self.identity.record_beacon(now, own, &from.sender);
     }
 
     /// Notes which daemon has sent a beacon of the partner that holds an address, so that a clone is noticed.
@@ -285,7 +182,7 @@ impl Partner {
 
     /// Whether a node of another cluster has taken the place of a partner that was known. It may belong to another pair.
     pub(super) fn is_replaced(&self) -> bool {
-        self.identity.is_twin && self.identity.present_until > Instant::START
+        self.identity.is_replaced()
     }
 
     /// For how long the partner may serve without sending anything; `assumed` until a heartbeat has arrived.
@@ -295,7 +192,8 @@ impl Partner {
 
     /// For how long this node has to listen if it may have missed beacons.
     pub(super) fn listening_time(&self, parts: &Parts<'_>) -> Duration {
-        // The partner has the same file, but its kernel may lack the packet fence.
+        // The partner has the same configuration, but its kernel may lack the packet fence. It then relies on its guard
+        // process, and its grant is computed for that.
         let config = &parts.settings.config;
         let assumed = config.lease_timing(self.address, Fence::Guard).grant();
         let own = config.lease_timing(parts.settings.endpoint.ip(), parts.pace.fence()).grant();
@@ -317,8 +215,8 @@ impl Partner {
             number: self.newest.number,
             awaits_consent: self.rule.has_unacquired_assignment(),
         };
-        datagram::put_field(fields, ECHO_TAG, &echo.encode());
-        datagram::put_field(fields, DAEMON_TAG, &daemon.to_le_bytes());
+        echo.put(fields);
+        fields::put_daemon(fields, daemon);
     }
 
     /// Takes in the partner's newest heartbeat, which `peer` has accepted.
@@ -338,19 +236,11 @@ impl Partner {
             return;
         }
 
-        let field = datagram::field(heartbeat.fields, ECHO_TAG).and_then(EchoField::decode);
-        let mut echo = None;
+        let field = EchoField::find(heartbeat.fields);
         if let Some(field) = field {
             self.watch_for_lost_heartbeats(now, field.number, times, leases);
-            // An echo of an earlier incarnation is no consent to what this one holds.
-            if field.incarnation == leases.incarnation() {
-                echo = leases.heartbeat_sent_at(field.number).map(|sent_at| (field.number, sent_at));
-            }
-        } else if now < leases.apart_at() {
-            // A node that does not follow the rule obeys the leader, for as long as heartbeats pass.
-            // The highest number counts as consent to every assignment.
-            echo = Some((u64::MAX, now));
         }
+        let mut echo = echoed_heartbeat(now, field, leases);
 
         // A clone cannot give consent for the daemon that holds the addresses.
         self.identify_sender(now, heartbeat, peer);
@@ -360,11 +250,13 @@ impl Partner {
 
         let has_new_lists = id.incarnation != self.newest.incarnation || id.digest != self.newest.digest;
         let new_lists = has_new_lists.then_some(&*peer.lists);
+        // The partner's clock may run slower than this node's, so its lease may last longer than it has requested.
         let grant = with_drift(peer.requested.min(GRANT_MAX));
         self.newest = id;
         self.grant = Some(grant);
         self.stated_grant = Duration::ZERO;
-        let names_new_address = self.rule.hear_heartbeat(now + grant, new_lists, echo);
+        let blocks_until = now + grant;
+        let names_new_address = self.rule.hear_heartbeat(blocks_until, new_lists, echo);
 
         // The partner waits for the echo, so this node sends it early, and again if it seems to be lost.
         let still_waits = field.is_some_and(|field| field.awaits_consent);
@@ -388,11 +280,10 @@ impl Partner {
 
     /// Notes which daemon has sent a heartbeat, and whether it holds nothing.
     fn identify_sender(&mut self, now: Instant, heartbeat: &Heartbeat<'_>, peer: &Peer) {
-        let daemon = datagram::field(heartbeat.fields, DAEMON_TAG).and_then(<[u8]>::first_chunk);
-        self.identity.daemon = daemon.map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        self.identity.present_until = now + PRESENT_FOR;
+        self.identity.record_heartbeat(now, fields::find_daemon(heartbeat.fields));
 
-        if peer.lists.holds.is_empty() && peer.lists.leaving.is_empty() {
+        let holds_nothing = peer.lists.holds.is_empty() && peer.lists.leaving.is_empty();
+        if holds_nothing {
             self.identity.forget_holder();
         }
     }
@@ -430,8 +321,8 @@ impl Partner {
     /// Starts or ends the time of [`doubted_until`](Self::doubted_until). While it runs, placement hands over no address by
     /// choice. It is limited to three grants, so that a partner that never echoes does not stop moves for good.
     fn follow_doubt(&mut self, now: Instant, times: &Times, leases: &Leases) {
-        let is_live = leases.partner().is_some_and(|partner| leases.is_live(now, partner));
-        if !is_live || self.rule.has_recent_echo(now, times) {
+        let partner_has_grant = leases.partner().is_some_and(|partner| leases.is_live(now, partner));
+        if !partner_has_grant || self.rule.has_recent_echo(now, times) {
             self.doubted_until = None;
         } else if self.doubted_until.is_none() {
             let longer_grant = self.grant_or(times.grant).max(times.grant);
@@ -483,6 +374,7 @@ impl Partner {
         }
     }
 
+    /// When the rule needs an input, or the request for consent has to be sent again after `repeat`.
     pub(super) fn next_deadline(&self, repeat: Duration) -> Instant {
         // The sum saturates because `asked_at` may be `Instant::NEVER`.
         let asks_again_at = Instant(self.asked_at.0.saturating_add(repeat.0));
@@ -491,6 +383,7 @@ impl Partner {
 
     /// What the rule needs to know of the leases.
     pub(super) fn situation(&self, now: Instant, times: Times, leases: &Leases) -> Situation {
+        // A node stays silent while it knows that nodes with a foreign list of voters are serving.
         let may_lead = leases.lease_end().is_some() && !leases.defers_to_foreign_list(now);
         let apart_at = if !may_lead {
             // A node that will not acquire anything must not block its partner by giving notice.
@@ -502,5 +395,18 @@ impl Partner {
             leases.apart_at().max(leases.silence_end())
         };
         Situation { times, apart_at, assigned_after: leases.assigned_after() }
+    }
+}
+
+/// The heartbeat of this node to which the partner's `field` consents: its number, and when it was sent.
+fn echoed_heartbeat(now: Instant, field: Option<EchoField>, leases: &Leases) -> Option<(u64, Instant)> {
+    match field {
+        Some(field) if field.incarnation == leases.incarnation() => {
+            leases.heartbeat_sent_at(field.number).map(|sent_at| (field.number, sent_at))
+        }
+        // An echo of an earlier incarnation is no consent to what this one holds.
+        Some(_) => None,
+        // A node that sends no echo does not follow the rule. It obeys the leader, for as long as heartbeats pass.
+        None => (now < leases.apart_at()).then_some((CONSENT_TO_ALL, now)),
     }
 }
