@@ -185,10 +185,11 @@ impl Daemon {
             self.receive(now, message);
         }
         for (_, mark) in other.beacons.extract_if(.., |(at, _)| *at <= now) {
-            let (heard, it) = (Heard { grant: self.grant(), is_mutual: true }, self.situation());
+            let heard = Heard { grant: self.grant(), is_mutual: true };
+            let situation = self.situation();
             self.rule.hear_beacon();
             let Some(mark) = mark else { continue };
-            self.rule.hear(now, (ADDRESS, mark), heard, &it);
+            self.rule.hear_mark(now, ADDRESS, mark, heard, &situation);
         }
         if std::mem::take(&mut self.is_flushing) {
             self.rule.flushed();

@@ -43,6 +43,8 @@ pub(super) struct Contest {
     pub(super) is_mutual: bool,
     /// The longer of the two nodes' grants.
     pub(super) longer_grant: Duration,
+    /// Of these, `notice` is how long a node waits for objections before it acquires an address, and `repeat` is the
+    /// interval between its beacons meanwhile.
     pub(super) times: Times,
 }
 
@@ -52,11 +54,14 @@ impl Contest {
         // The gateway decides who yields. Failing that, the younger holder does, or the higher node if the ages are close.
         match self.partner_keeps {
             Some(partner_keeps) => partner_keeps,
-            None if self.partner_age.0.abs_diff(self.own_age.0) > self.longer_grant.0 => {
-                self.own_age < self.partner_age
-            }
+            None if self.ages_differ_clearly() => self.own_age < self.partner_age,
             None => !self.is_lower,
         }
+    }
+
+    /// A beacon's age is out of date when it arrives, so the two nodes could disagree about a small difference.
+    const fn ages_differ_clearly(&self) -> bool {
+        self.partner_age.0.abs_diff(self.own_age.0) > self.longer_grant.0
     }
 }
 
@@ -76,9 +81,11 @@ impl Conflict {
             return;
         }
 
-        let lasted = now.since(*self.mutual_since.get_or_insert(now));
-        // A single beacon may be a late one. While heartbeats seem to pass, the leader gets time for two of them, because it
-        // may choose the other holder.
+        let mutual_since = *self.mutual_since.get_or_insert(now);
+        let lasted = now.since(mutual_since);
+
+        // A single beacon may be a late one. While heartbeats seem to pass, the leader gets the time of two notices, because
+        // it may choose the other holder.
         let delay = if contest.is_apart { contest.times.repeat } else { contest.times.notice.times(2) };
         let loses_as_junior = contest.is_junior() && lasted >= delay;
         // If both count themselves as senior, the higher node gives up.

@@ -30,7 +30,8 @@
 //! This file only decides. `partner.rs` feeds it with heartbeats, polls it, and has the leases acquire and release.
 //! `receiving.rs` passes the partner's beacons in, and `sending.rs` sends the marks. The submodule `own_state` copies this
 //! node's state in, and `queries` only reads. Each `Slot` (`pair_slot.rs`) is the state of one address. A `Mark`
-//! (`frame.rs`) is what a beacon says of it, and a `Fitness` is how well a node could serve it.
+//! (`frame.rs`) is what a beacon says of it: held, wanted, or that its sender stands by with some `Fitness`, which is how well
+//! it could serve the address (greater is better). A *group* is a set of addresses that move together.
 //!
 //! The *fence* silences this node's addresses when its lease ends. A *flush* has the host deliver the beacons that have
 //! already arrived. A `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
@@ -44,7 +45,6 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::{Addresses, Lists};
-use standin_leases::ranks::Rank;
 use standin_leases::{Plant, Plants};
 
 use super::frame::{Fitness, Mark};
@@ -61,6 +61,16 @@ pub struct Situation {
     pub apart_at: Instant,
     /// The number of this node's last heartbeat that did not name all assigned addresses.
     pub assigned_after: u64,
+}
+
+impl Situation {
+    fn is_apart(&self, now: Instant) -> bool {
+        now >= self.apart_at
+    }
+
+    fn longer_grant(&self, partner_grant: Duration) -> Duration {
+        partner_grant.max(self.times.grant)
+    }
 }
 
 /// What the caller has to do after a [poll](PairRule::poll).
@@ -92,10 +102,11 @@ pub struct Heard {
 }
 
 /// Whether a mark of the partner calls for a beacon of this node ahead of its schedule.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reply {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reply {
     /// The partner has to learn that this node holds the address.
     AtOnce,
+    /// The next regular beacon is soon enough.
     NotNeeded,
 }
 
@@ -187,8 +198,7 @@ pub struct PairRule {
     gives_notice: bool,
     /// Nothing is to be done until the lists change, or the partner falls silent.
     is_idle: bool,
-    /// When the next poll has to visit the addresses. Inputs set it to `Instant::START`, which means at once. It is ignored
-    /// while `is_idle` is set, so an input that matters to an idle rule has to clear that too.
+    /// When the next poll has to visit the addresses. It is ignored while `is_idle` is set.
     due: Instant,
 }
 
@@ -229,7 +239,7 @@ impl PairRule {
                 slot.defer_notice(until);
             }
         }
-        self.due = Instant::START;
+        self.request_poll();
     }
 
     /// Blocks all addresses, because this node has stalled and may have lost a renewal of the partner.
@@ -245,7 +255,7 @@ impl PairRule {
             slot.block(until);
             slot.defer_notice(until);
         }
-        self.due = Instant::START;
+        self.request_poll();
     }
 }
 
@@ -265,12 +275,12 @@ impl PairRule {
         self.echo = echo.map(|(number, sent_at)| Echo { number, sent_at });
         self.partner_is_dead = false;
         self.has_listened = false;
-        self.due = Instant::START;
+        self.request_poll();
 
         let Some(lists) = lists else { return false };
         let names_new_address = lists.holds.iter().any(|address| !self.claims.contains(address));
+        // `holds` are the addresses that are assigned to the partner. One that is leaving may still answer there too.
         self.claims = lists.holds.clone();
-        // An address that is leaving may still answer at the partner.
         self.claims.merge(&lists.leaving);
         names_new_address
     }
@@ -281,10 +291,10 @@ impl PairRule {
     pub fn partner_died(&mut self) {
         self.claims.clear();
         for (_, slot) in self.groups.iter_mut().flatten() {
-            slot.partner_held.until = Instant::START;
+            slot.forget_partner_hold();
         }
         self.partner_is_dead = true;
-        self.due = Instant::START;
+        self.request_poll();
     }
 
     /// A beacon of the partner has ended its silence, even if it names no address.
@@ -292,19 +302,8 @@ impl PairRule {
         self.has_listened = false;
     }
 
-    /// `hear_mark` for the model checker. Returns whether to reply at once.
-    pub fn hear(
-        &mut self,
-        now: Instant,
-        (address, mark): (IpAddr, Mark<Duration>),
-        heard: Heard,
-        situation: &Situation,
-    ) -> bool {
-        self.hear_mark(now, address, mark, heard, situation) == Reply::AtOnce
-    }
-
     /// Takes in one address of the partner's beacon.
-    pub(super) fn hear_mark(
+    pub fn hear_mark(
         &mut self,
         now: Instant,
         address: IpAddr,
@@ -316,10 +315,10 @@ impl PairRule {
 
         // A poll visits every address, so a mark that only extends a time waits for the timer.
         if !self.is_routine(now, position, mark, heard) {
-            self.due = Instant::START;
+            self.request_poll();
         }
 
-        let longer_grant = heard.grant.max(situation.times.grant);
+        let longer_grant = situation.longer_grant(heard.grant);
         match mark {
             Mark::Held(age) => {
                 let slot = self.slot_mut(position);
@@ -327,7 +326,7 @@ impl PairRule {
                 slot.defer_notice(now + longer_grant);
                 slot.record_partner_hold(now, age, heard.grant);
 
-                if self.believes_conflict(address, now >= situation.apart_at) {
+                if self.believes_conflict(address, situation.is_apart(now)) {
                     self.hear_conflict(now, position, age, heard, situation)
                 } else {
                     Reply::NotNeeded
@@ -339,12 +338,11 @@ impl PairRule {
                 if heard.is_mutual
                     && let Some(fitness) = mark.fitness()
                 {
-                    let slot = self.slot_mut(position);
-                    slot.partner_stands_by_until = now + longer_grant;
-                    slot.partner_fitness = fitness;
+                    self.slot_mut(position).record_partner_standby(fitness, now + longer_grant);
                 }
                 Reply::NotNeeded
             }
+            // That question concerns other clusters, and `receiving.rs` answers it.
             Mark::Asked => Reply::NotNeeded,
         }
     }
@@ -355,10 +353,11 @@ impl PairRule {
         let (_, slot) = &group[position.place];
         match mark {
             Mark::Held(_) => {
-                let only_stands_by = slot.mark.is_none_or(|own_mark| own_mark.fitness().is_some());
-                slot.partner_serves && only_stands_by && !slot.is_free
+                // The partner renews an address that this node already leaves to it.
+                slot.partner_serves && slot.neither_holds_nor_wants() && !slot.is_free
             }
             Mark::Wanted => {
+                // This node keeps the address anyway. In a larger group, the block could affect the other members.
                 let is_sole_holder = slot.is_held() && !slot.partner_serves && slot.conflict.is_none();
                 group.len() == 1 && is_sole_holder
             }
@@ -385,7 +384,7 @@ impl PairRule {
         if !is_lower {
             slot.defer_notice(defers_until);
         }
-        slot.partner_held.until = Instant::START;
+        slot.forget_partner_hold();
         if slot.is_held() { Reply::AtOnce } else { Reply::NotNeeded }
     }
 
@@ -405,14 +404,16 @@ impl PairRule {
             partner_age,
             partner_keeps: slot.link.partner_keeps,
             is_lower: self.is_lower,
-            is_apart: now >= situation.apart_at,
+            is_apart: situation.is_apart(now),
             is_mutual: heard.is_mutual,
-            longer_grant: heard.grant.max(situation.times.grant),
+            longer_grant: situation.longer_grant(heard.grant),
             times: situation.times,
         };
 
         let is_new = slot.conflict.is_none();
-        slot.conflict.get_or_insert(Conflict::begin(now, &contest)).judge(now, &contest, self.plants);
+        let conflict = slot.conflict.get_or_insert(Conflict::begin(now, &contest));
+        conflict.judge(now, &contest, self.plants);
+        // A conflict has to be followed even while heartbeats pass.
         self.is_idle = false;
 
         // The reply lets the partner learn of the conflict.
@@ -464,11 +465,9 @@ impl PairRule {
     /// A notice counts from the time by which its first beacon is known to have been sent.
     fn start_notices(&mut self, now: Instant) {
         for (_, slot) in self.groups.iter_mut().flatten() {
-            if slot.mark == Some(Mark::Wanted) && slot.wanted_since.is_none() {
-                slot.wanted_since = Some(now);
-            }
+            slot.start_notice_if_wanted(now);
         }
-        self.due = Instant::START;
+        self.request_poll();
     }
 
     /// The flush that [`Steps::flush`] has asked for is complete.
@@ -476,7 +475,7 @@ impl PairRule {
         if let Some(requested_at) = self.flushing.take() {
             self.flushed_at = requested_at;
         }
-        self.due = Instant::START;
+        self.request_poll();
     }
 }
 
@@ -537,13 +536,13 @@ impl PairRule {
             let is_believed = self.believes_conflict(*address, verdict.is_apart);
             self.decide_address(now, *address, slot, &verdict, &situation.times, steps);
             // This and the calls below read the mark that `decide_address` has just set.
-            slot.follow_defence(now, is_believed);
+            slot.update_defence(now, is_believed);
             steps.changed |= before != (slot.mark, slot.is_free, slot.is_defended);
 
-            if let Some(due) = slot.follow_partner(now, *address, verdict.is_apart, steps) {
+            if let Some(due) = slot.poll_partner_service(now, *address, verdict.is_apart, steps) {
                 self.wake_at(now, due);
             }
-            if let Some(due) = slot.follow_conflict(now, *address, is_believed, steps) {
+            if let Some(due) = slot.poll_conflict(now, *address, is_believed, steps) {
                 self.wake_at(now, due);
             }
         }
@@ -552,7 +551,7 @@ impl PairRule {
     /// Finds what applies to all addresses of a group, and schedules a poll for when that changes.
     fn judge_group(&mut self, now: Instant, group: &Group, situation: &Situation) -> GroupVerdict {
         let times = &situation.times;
-        let is_apart = now >= situation.apart_at;
+        let is_apart = situation.is_apart(now);
 
         // A heartbeat or beacon that names one address blocks its whole group.
         let claimed_until = self.group_claimed_until(group);
@@ -561,10 +560,9 @@ impl PairRule {
         let wants_from = times.notice_start(situation.apart_at.max(defers_until));
         self.wake_at(now, wants_from);
 
-        // While the cluster is paused, a holder that can serve the group keeps it from a better standby.
+        // A group is served only as well as its worst address.
         let fitness = slots(group).map(Slot::fitness).min().unwrap_or_default();
-        let is_kept = self.is_paused && fitness >= Fitness::LastResort;
-        let outranked_until = if is_kept { None } else { partner_is_better_until(group, fitness) };
+        let outranked_until = self.outranked_until(group, fitness);
         if let Some(until) = outranked_until {
             self.wake_at(now, until);
         }
@@ -602,6 +600,13 @@ impl PairRule {
         }
     }
 
+    /// Until when this node, which has `own_fitness`, should leave a group to a partner that stands by with a better one.
+    fn outranked_until(&self, group: &Group, own_fitness: Fitness) -> Option<Instant> {
+        // While the cluster is paused, a holder that can serve the group keeps it from a better standby.
+        let is_kept = self.is_paused && own_fitness >= Fitness::LastResort;
+        if is_kept { None } else { partner_is_better_until(group, own_fitness) }
+    }
+
     /// Until when the partner's last heartbeat blocks a group.
     fn group_claimed_until(&self, group: &Group) -> Instant {
         let is_claimed = group.iter().any(|(address, _)| self.claims.contains(address));
@@ -618,25 +623,26 @@ impl PairRule {
         now: Instant,
         address: IpAddr,
         slot: &mut Slot,
-        group: &GroupVerdict,
+        verdict: &GroupVerdict,
         times: &Times,
         steps: &mut Steps,
     ) {
         let was_held = slot.is_held();
-        let may_hold = !group.must_release && !slot.is_barred;
+        // An address is barred while a host other than the partner holds it.
+        let may_hold = !verdict.must_release && !slot.is_barred;
 
         // A node that is about to lead itself gives notice for all that it offers. It can assign itself only what is free.
         let prepares_takeover =
-            may_hold && slot.offer != Rank::None && !slot.is_withheld && now >= group.wants_from;
+            may_hold && slot.is_offered() && !slot.needs_consent() && now >= verdict.wants_from;
         let wants = slot.is_assigned || prepares_takeover;
 
         // The way after notice. The time of the last flush counts, not `now`, because an objection may be waiting unread.
-        let free_at = slot.notice_end(now, times).map(|end| end.max(group.blocked_until));
+        let free_at = slot.notice_end(now, times).map(|end| end.max(verdict.blocked_until));
         let has_given_notice = wants && free_at.is_some_and(|free_at| self.flushed_at >= free_at);
-        slot.is_free = may_hold && !was_held && (has_given_notice || group.is_vacated);
+        slot.is_free = may_hold && !was_held && (has_given_notice || verdict.is_vacated);
 
         // The way with consent.
-        let has_consent = group.has_consent && !self.claims.contains(&address);
+        let has_consent = verdict.has_consent && !self.claims.contains(&address);
 
         let may_acquire = slot.is_assigned && (slot.is_free || has_consent);
         let holds = may_hold && (was_held || may_acquire);
@@ -646,30 +652,39 @@ impl PairRule {
             // The host has yet to remove the address. The next `follow` reads the real state.
             slot.still_answers = true;
             steps.release.push(address);
-            if group.gives_way {
+            if verdict.gives_way {
                 steps.yielded.push(address);
             }
         }
 
         // An address that is leaving stays wanted, so that it remains blocked at the partner.
         slot.set_mark(if holds {
-            Some(Mark::Held(group.held_since))
+            Some(Mark::Held(verdict.held_since))
         } else if wants || slot.is_leaving {
             Some(Mark::Wanted)
-        } else if group.is_apart {
-            group.fitness.mark()
+        } else if verdict.is_apart {
+            // No leader compares the two nodes now, so a standby tells the holder how well it could serve.
+            verdict.fitness.mark()
         } else {
             None
         });
 
         self.is_waiting |= slot.is_assigned && !holds;
-        if wants && may_hold && !holds && !slot.is_free {
+        let awaits_notice = wants && may_hold && !holds && !slot.is_free;
+        if awaits_notice {
             self.gives_notice = true;
             if let Some(free_at) = free_at {
+                // Once the time is over, only a flush is missing.
                 steps.flush |= now >= free_at;
                 self.wake_at(now, free_at);
             }
         }
+    }
+
+    /// Makes the next poll visit the addresses, unless the rule is idle. An input that matters even then has to clear
+    /// `is_idle` too.
+    const fn request_poll(&mut self) {
+        self.due = Instant::START;
     }
 
     /// Schedules a poll for `time`, unless that has passed.
@@ -699,6 +714,7 @@ impl PairRule {
         self.fence_end
     }
 
+    /// The last echo, for as long as it can give consent.
     fn recent_echo(&self, now: Instant, times: &Times) -> Option<Echo> {
         self.echo
             .filter(|echo| now < echo.sent_at + times.consent || self.plants.has(Plant::ConsentNeverExpires))
@@ -723,6 +739,7 @@ fn slots(group: &Group) -> impl Iterator<Item = &Slot> {
 /// Until when the partner counts as a better holder of a group than this node, which has `own_fitness`.
 fn partner_is_better_until(group: &Group, own_fitness: Fitness) -> Option<Instant> {
     // The partner must be heard on each link on which this node is not cut off. If there is none, any link will do.
+    // `None` sorts first, so `min` needs a better partner for each address, and `max` for only one.
     let on_working_links = slots(group).filter(|slot| !slot.link.is_demoted);
     on_working_links
         .map(|slot| slot.partner_is_better_until(own_fitness))

@@ -8,13 +8,13 @@
 //! the longest time for which a node may serve without renewing its lease. A *notice* is the time for which beacons must want
 //! an address before this node acquires it without the partner's consent.
 //!
-//! `PairRule` owns the slots and writes most fields directly:
+//! `PairRule` owns the slots. The fields have three main sources:
 //!
-//! - Its `follow` methods copy this node's state into `link` and the fields from `offer` to `is_retried`, except
-//!   `is_defended`.
-//! - Its `hear_mark` records the partner's beacons: the blocks, `partner_held`, the standby's fields, and a new `conflict`.
-//! - Its `poll` sets `mark` and `is_free`, and then calls the three `follow_` methods here. They add to its `Steps`, the
-//!   actions that the caller has to carry out.
+//! - This node's own state, which `pair_rule/own_state.rs` copies in: `link`, and the fields from `offer` to `is_retried`,
+//!   except `is_defended`.
+//! - The partner's beacons: the blocks, `partner_held`, the standby's fields, and a new `conflict`.
+//! - The rule's poll. It sets `mark` and `is_free`, and then calls `update_defence`, `poll_partner_service` and
+//!   `poll_conflict`. The last two add to its `Steps`, the actions that the caller has to carry out.
 //!
 //! Without consent, `mark` becomes `Wanted`, `wanted_since` is set once that beacon has left, `is_free` is set after the
 //! notice and all blocks, and `mark` becomes `Held` once the address is also assigned.
@@ -96,6 +96,7 @@ pub(super) struct Slot {
     pub(super) blocked_until: Instant,
     /// The end of the blocks during which this node does not even give notice of a takeover.
     pub(super) defers_until: Instant,
+    /// The partner's last beacon that held the address.
     pub(super) partner_held: PartnerHold,
     /// At the last poll the nodes were apart, and the partner served the address.
     pub(super) partner_serves: bool,
@@ -106,6 +107,7 @@ pub(super) struct Slot {
     pub(super) partner_fitness: Fitness,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) link: LinkState,
+    /// Set while both nodes hold the address.
     pub(super) conflict: Option<Conflict>,
 }
 
@@ -118,6 +120,22 @@ impl Slot {
         self.held_since().is_some()
     }
 
+    /// Whether this node has no mark, or that of a standby.
+    pub(super) fn neither_holds_nor_wants(&self) -> bool {
+        self.mark.is_none_or(|mark| mark.fitness().is_some())
+    }
+
+    /// Whether this node offers to serve the address at all.
+    pub(super) fn is_offered(&self) -> bool {
+        self.offer != Rank::None
+    }
+
+    /// Whether no notice frees the address, because the partner's silence proves nothing on its link.
+    pub(super) const fn needs_consent(&self) -> bool {
+        self.is_withheld
+    }
+
+    /// How well this node could serve the address. Greater is better.
     pub(super) const fn fitness(&self) -> Fitness {
         Fitness::from_rank(self.offer, self.is_outweighed)
     }
@@ -144,15 +162,22 @@ impl Slot {
         }
     }
 
+    /// Lets the notice count from `now`, by which a beacon with the current mark has left, unless it is running already.
+    pub(super) fn start_notice_if_wanted(&mut self, now: Instant) {
+        if self.mark == Some(Mark::Wanted) && self.wanted_since.is_none() {
+            self.wanted_since = Some(now);
+        }
+    }
+
     /// When the notice is over; `None` if it has not begun, or if no notice frees the address.
     pub(super) fn notice_end(&self, now: Instant, times: &Times) -> Option<Instant> {
-        if self.is_withheld {
+        if self.needs_consent() {
             return None;
         }
         match self.wanted_since {
             Some(since) => Some(since + times.notice),
             // Without beacons there is no notice to wait for.
-            None if times.notice == Duration::ZERO => Some(now),
+            None if !times.has_beacons() => Some(now),
             None => None,
         }
     }
@@ -182,18 +207,29 @@ impl Slot {
         }
     }
 
+    /// The partner no longer holds the address. The blocks that its beacons have caused stay.
+    pub(super) const fn forget_partner_hold(&mut self) {
+        self.partner_held.until = Instant::START;
+    }
+
+    /// Notes a beacon in which the partner stands by with this `fitness`, and which counts `until` the given time.
+    pub(super) const fn record_partner_standby(&mut self, fitness: Fitness, until: Instant) {
+        self.partner_stands_by_until = until;
+        self.partner_fitness = fitness;
+    }
+
     /// Decides whether beacons go on holding an address that has been released but still answers.
     ///
     /// `is_believed`: the partner's beacons count as evidence that it holds the address. A partner that has handed the
     /// address over sends no beacon to withdraw its last one, but its heartbeats show that.
-    pub(super) fn follow_defence(&mut self, now: Instant, is_believed: bool) {
+    pub(super) fn update_defence(&mut self, now: Instant, is_believed: bool) {
         // Another holder might yield to the mark, and then nobody would serve.
         let is_contested = self.is_barred || (is_believed && now < self.partner_held.until);
         self.is_defended = self.still_answers && !self.is_held() && !is_contested;
     }
 
     /// Follows whether the partner serves the address. Returns when to do so again.
-    pub(super) fn follow_partner(
+    pub(super) fn poll_partner_service(
         &mut self,
         now: Instant,
         address: IpAddr,
@@ -211,8 +247,8 @@ impl Slot {
     }
 
     /// Ends a conflict that is over or no longer believed, and announces the address when that is due. Returns when to do
-    /// so again.
-    pub(super) fn follow_conflict(
+    /// so again. `is_believed` is as in [`Self::update_defence`].
+    pub(super) fn poll_conflict(
         &mut self,
         now: Instant,
         address: IpAddr,
@@ -233,6 +269,7 @@ impl Slot {
         }
 
         if now >= conflict.announce_at {
+            // Once for each conflict.
             conflict.announce_at = Instant::NEVER;
             steps.announce.push(address);
         }

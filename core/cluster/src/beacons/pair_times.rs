@@ -6,6 +6,9 @@
 //!
 //! An echoed heartbeat blocks its addresses at the partner for one grant. Consent must expire at least one notice before
 //! that, so that this node's beacons continue the block in time.
+//!
+//! Of the cluster's `Timing`, `lease` is the length of a lease, which is shorter than the grant, and `retry` is the
+//! interval at which a lost message is repeated. `Duration` and `Instant` count microseconds.
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::timing::Timing;
@@ -27,17 +30,19 @@ pub struct Times {
 }
 
 impl Times {
+    /// The intervals of a node that has opened a link for beacons.
     pub(super) fn with_beacons(timing: &Timing) -> Self {
         let scaled_notice = Duration(NOTICE.0 * timing.lease.0 / Timing::NORMAL.lease.0);
         Self { notice: NOTICE.min(scaled_notice), ..Self::without_beacons(timing) }
     }
 
+    /// The intervals of a node that sends no beacons, and so has no notice to wait for.
     pub(super) fn without_beacons(timing: &Timing) -> Self {
         Self {
             grant: timing.grant(),
             notice: Duration::ZERO,
             repeat: timing.retry.min(Timing::NORMAL.retry),
-            // The notice has to fit into the rest of the grant: see the header.
+            // The notice has to fit into the last fifth of the lease and the rest of the grant: see the header.
             consent: Duration(timing.lease.0 * 4 / 5),
         }
     }

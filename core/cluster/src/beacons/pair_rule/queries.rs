@@ -32,7 +32,9 @@ impl PairRule {
     #[must_use]
     pub fn defends(&self, now: Instant, address: IpAddr) -> bool {
         self.slot(address).is_some_and(|slot| {
-            (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier && now >= slot.partner_held.until
+            let is_named_in_beacons = (slot.is_assigned || slot.is_leaving) && !slot.lacks_carrier;
+            let partner_holds = now < slot.partner_held.until;
+            is_named_in_beacons && !partner_holds
         })
     }
 
@@ -50,11 +52,13 @@ impl PairRule {
             .map(|(address, slot)| Block { address: *address, until: slot.blocked_until })
     }
 
+    /// Whether an input or a timer has asked for a poll. The poll resets this.
     pub(in crate::beacons) fn is_due(&self, now: Instant) -> bool {
         now >= self.due
     }
 
-    /// When the rule needs its next input. Unconfirmed beacons need one at once.
+    /// When the rule needs its next input. Beacons that have been handed to the host need one at once, because only a later
+    /// input confirms that they have left.
     pub(in crate::beacons) fn next_deadline(&self) -> Instant {
         self.unconfirmed.map_or(self.due, |beacons| beacons.handed_over_at)
     }
@@ -69,6 +73,7 @@ impl PairRule {
         self.groups.iter().flatten().filter(|(_, slot)| slot.conflict.is_some()).map(|(address, _)| *address)
     }
 
+    /// Whether both nodes hold this address.
     pub(in crate::beacons) fn has_conflict(&self, address: IpAddr) -> bool {
         self.slot(address).is_some_and(|slot| slot.conflict.is_some())
     }
