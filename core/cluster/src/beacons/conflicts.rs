@@ -30,7 +30,7 @@ use super::frame::{ECHOES_MAX, Echo, Echoes, Header, Sender, Stamp};
 const REPEAT: Duration = Duration::from_millis(40);
 /// How long those frequent broadcasts go on after a conflict has begun, or an echo has arrived.
 const DECIDED_WITHIN: Duration = Duration::from_secs(1);
-/// A conflict is over if two regular broadcasts have not confirmed it.
+/// A conflict is over if two regular broadcasts, which are a second apart, have not confirmed it.
 const EXPIRY: Duration = Duration::from_millis(2_500);
 /// The greatest age of an echo that counts, and the longest gap in a run of echoes. An older echo may have waited in a queue.
 const RECENT: Duration = Duration::from_millis(300);
@@ -55,6 +55,7 @@ struct Contender {
 struct Conflict {
     /// When a beacon of the contender last held the address.
     heard: Instant,
+    /// The latest run of beacons in which the contender has also echoed this node.
     echoed: Option<EchoRun>,
 }
 
@@ -109,6 +110,33 @@ pub(super) struct OtherHold<'a> {
     pub(super) age: Duration,
 }
 
+/// For how long the conflict has to last before this node yields; `None` if it never does.
+///
+/// `own_rank` compares this node's cluster with the contender's. The contender runs this function with the sides swapped, so
+/// a change must not let both yield after the same wait.
+fn wait_before_yielding(
+    own_rank: Ordering,
+    own_hold: OwnHold<'_>,
+    other_hold: OtherHold<'_>,
+) -> Option<Duration> {
+    let own = own_hold.sender;
+    let other = &other_hold.header.sender;
+    if own.needs_majority {
+        return None;
+    }
+
+    // The daemons decide between clones, which have the same node address.
+    let loses_ties = (own.address, own.daemon) > (other.address, other.daemon);
+    let ages_differ = other_hold.age.0.abs_diff(own_hold.age.0) > AGE_MARGIN.0;
+    let is_junior = if ages_differ { own_hold.age < other_hold.age } else { loses_ties };
+    match own_rank {
+        Ordering::Less => Some(REPEAT),
+        Ordering::Equal if is_junior => Some(REPEAT),
+        Ordering::Equal if loses_ties => Some(TIE_BREAK),
+        Ordering::Equal | Ordering::Greater => None,
+    }
+}
+
 /// What this node has to do with a contested address.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
@@ -159,20 +187,7 @@ impl Conflicts {
         let Some(echo_age) = echo_age.filter(|age| *age <= RECENT) else { return Outcome::Keep };
         let run_length = conflict.record_echo(now);
 
-        if own.needs_majority {
-            return Outcome::Keep;
-        }
-
-        // The daemons decide between clones, which have the same node address.
-        let loses_ties = (own.address, own.daemon) > (other.address, other.daemon);
-        let ages_differ = other_hold.age.0.abs_diff(own_hold.age.0) > AGE_MARGIN.0;
-        let is_junior = if ages_differ { own_hold.age < other_hold.age } else { loses_ties };
-        let wait = match own_rank {
-            Ordering::Less => REPEAT,
-            Ordering::Equal if is_junior => REPEAT,
-            Ordering::Equal if loses_ties => TIE_BREAK,
-            Ordering::Equal | Ordering::Greater => return Outcome::Keep,
-        };
+        let Some(wait) = wait_before_yielding(own_rank, own_hold, other_hold) else { return Outcome::Keep };
 
         // The contender gets time to yield first. It must still hold the address after it has received a beacon that this
         // node sent at least `wait` after the first echo.

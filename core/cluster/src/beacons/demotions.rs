@@ -57,7 +57,8 @@ impl Beacons {
         let peer = peers.get(partner.address)?;
 
         // While heartbeats arrive, they say which addresses are concerned, and a dead partner demotes nothing.
-        let relies_on_beacons = !peer.up && !peer.is_dead();
+        let heartbeats_arrive = peer.up;
+        let relies_on_beacons = !heartbeats_arrive && !peer.is_dead();
         let is_demoting = relies_on_beacons && now < partner.demotions.partner_until;
         // A conflict means that both nodes hold the address, so the partner has not even begun its demotion.
         let still_holds = partner.rule.has_conflict(address);

@@ -29,7 +29,7 @@ const HEARD_WITHIN: Duration = Duration::from_millis(2_500);
 pub(super) struct FormerPartners {
     /// The voters of the last list, if they were a pair.
     pair: Vec<IpAddr>,
-    /// The voters of the last list, if they were more than two.
+    /// The voters of the last list, if it was committed and they were more than two.
     #[cfg_attr(feature = "serde", serde(default))]
     majority: Vec<IpAddr>,
     /// The nodes whose heartbeats have not named this node's list since the change.
@@ -72,15 +72,17 @@ impl FormerPartners {
         let is_pair = list.is_pair() || membership.is_pair();
         let pair = if is_pair { list.voter_addresses().collect() } else { Vec::new() };
         let mut left_behind = core::mem::replace(&mut self.pair, pair);
-        // This is also true if the last list was no pair.
-        if left_behind.iter().all(|node| self.pair.contains(node)) {
+        // If the last list was no pair, `left_behind` is empty.
+        let has_pair_ended = left_behind.iter().any(|node| !self.pair.contains(node));
+        if !has_pair_ended {
             return LeftBehind::Nobody;
         }
 
-        // The pair has ended. This node knows that, and so does the leader that has made a committed list.
+        // This node knows of the end, and so does the leader that has made a committed list.
         left_behind.retain(|node| *node != own);
+        let author = list.get(list.version.term.leader);
         if list.is_committed()
-            && let Some(author) = list.get(list.version.term.leader)
+            && let Some(author) = author
         {
             left_behind.retain(|node| *node != author.address);
         }

@@ -11,7 +11,7 @@
 //!
 //! A *pair* is a cluster of two voters. *Consent* is an *echo*: the partner's heartbeat states the number of a recent one of
 //! this node. The *guard* is the process that outlives the daemon, and its *death notice* tells the peers that the daemon has
-//! died.
+//! died. A *group* is a set of addresses that move together.
 //!
 //! `TrackRecord` (`track_record.rs`) owns this state. Its `withhold_unprotected` calls `follow_partner`, `follow_group`,
 //! `may_take` and `store`, in that order. `Peer` is what the partner's heartbeats have shown: `up` while they arrive, and in
@@ -30,8 +30,8 @@ use crate::transport::peers::Peer;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Contact {
-    #[default]
     /// No heartbeats arrive, so the partner may be serving.
+    #[default]
     Silent,
     /// The partner's heartbeats arrive.
     Heard,
@@ -59,13 +59,15 @@ impl LastHeld {
     }
 
     /// Follows the partner's state, and this node's stop. Returns whether that has changed anything.
+    ///
+    /// `is_echoed`: the partner has echoed a recent heartbeat. `is_stopping`: this node's graceful shutdown has begun.
     pub(super) fn follow_partner(&mut self, peer: &Peer, is_echoed: bool, is_stopping: bool) -> bool {
         let old_contact = self.contact;
         let was_forfeited = self.is_forfeited;
 
         // A partner that does not hear this node keeps its addresses for its next daemon, so a stop counts only with an echo.
-        let has_stopped = peer.has_stopped() && (is_echoed || self.contact == Contact::HasLeft);
-        self.contact = if peer.is_dead() || has_stopped {
+        let stop_counts = peer.has_stopped() && (is_echoed || self.contact == Contact::HasLeft);
+        self.contact = if peer.is_dead() || stop_counts {
             Contact::HasLeft
         } else if peer.up {
             Contact::Heard
@@ -73,7 +75,7 @@ impl LastHeld {
             Contact::Silent
         };
 
-        // A partner that stops too takes nothing any more.
+        // A partner that hears of this node's stop may take everything, unless it has stopped or died itself.
         if is_stopping && peer.up {
             self.is_forfeited = !peer.has_stopped() && !peer.is_dead();
         }
@@ -101,9 +103,9 @@ impl LastHeld {
 
     /// Stores the addresses for the next daemon, if they have changed.
     pub(super) fn store(&mut self, cx: &mut Context<'_>) {
-        let wanted = if self.is_forfeited { &BTreeSet::new() } else { &self.addresses };
-        if *wanted != self.stored {
-            self.stored.clone_from(wanted);
+        let to_store = if self.is_forfeited { &BTreeSet::new() } else { &self.addresses };
+        if *to_store != self.stored {
+            self.stored.clone_from(to_store);
             cx.run(Job::StoreLastHeld(self.stored.clone()));
         }
     }

@@ -44,9 +44,10 @@ impl RepeatedEcho {
             return StreamNeed::NotNew;
         }
 
-        // Half the time of consent is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
+        // This is longer than the interval between heartbeats, and leaves time for one before the partner gives up.
+        let tolerated = Duration(times.consent.0 / 2);
         let since = *self.since.get_or_insert(now);
-        if now.since(since) < Duration(times.consent.0 / 2) {
+        if now.since(since) < tolerated {
             return StreamNeed::NotNew;
         }
 
@@ -56,6 +57,7 @@ impl RepeatedEcho {
         if is_new { StreamNeed::New } else { StreamNeed::NotNew }
     }
 
+    /// Whether lease messages go by TCP too.
     pub(super) fn needs_stream(&self, now: Instant) -> bool {
         now < self.stream_until
     }
@@ -86,19 +88,23 @@ impl ShortMessages {
             return Handling::Process;
         }
 
-        // After a silence, a grant may simply be the first message to arrive.
+        // After a silence, a short message may simply be the first to arrive.
         if now.since(self.last) >= timeout {
             self.first = None;
         }
         self.last = now;
         let first = *self.first.get_or_insert(now);
 
-        // These messages count from any node, since they warn of other holders, report a death, or carry the node list.
-        let always_counts = message.as_death_notice().is_some()
-            || matches!(
-                message,
-                Message::ServedElsewhere { .. } | Message::NodeList { .. } | Message::ListStored { .. }
-            );
-        if !always_counts && now.since(first) >= timeout { Handling::Ignore } else { Handling::Process }
+        let has_lost_heartbeats = now.since(first) >= timeout;
+        if has_lost_heartbeats && !always_counts(message) { Handling::Ignore } else { Handling::Process }
     }
+}
+
+/// Whether a message counts from any node, since it reports a death, warns of other holders, or concerns the node list.
+fn always_counts(message: &Message) -> bool {
+    message.as_death_notice().is_some()
+        || matches!(
+            message,
+            Message::ServedElsewhere { .. } | Message::NodeList { .. } | Message::ListStored { .. }
+        )
 }

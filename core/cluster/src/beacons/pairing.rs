@@ -46,7 +46,8 @@ impl Beacons {
             return false;
         };
 
-        let handling = partner.short_messages.record(now, message, leases.peer_timeout());
+        let longest_heartbeat_gap = leases.peer_timeout();
+        let handling = partner.short_messages.record(now, message, longest_heartbeat_gap);
         handling == Handling::Ignore && !leases.plants().has(Plant::GrantsReplaceHeartbeats)
     }
 
@@ -74,11 +75,13 @@ impl Beacons {
     ) -> Option<Steps> {
         let times = self.times(parts);
         let partner = self.partner.as_mut()?;
-        // Both are inputs of the rule, so they come before its poll.
+
+        // The rule's poll needs both inputs: the pause, and the addresses that it may acquire only with consent.
         partner.rule.follow_pause(parts.is_paused);
         self.track_record.withhold_unprotected(cx, &mut partner.rule, &times, parts, quorum.leases());
 
         let steps = partner.poll(cx, times, quorum);
+        // The beacons are packed again if the rule has changed what they say.
         self.frames_outdated |= steps.changed;
         Some(steps)
     }
@@ -90,7 +93,7 @@ impl Beacons {
 
     /// Decides on which interfaces the partner's beacons have never passed.
     pub(crate) fn poll_track_record(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> Changed {
-        // The keys of `working` are the interfaces that have a carrier.
-        self.track_record.poll(cx, parts, |name| self.followed.working.contains_key(name))
+        let interfaces_with_carrier = &self.followed.working;
+        self.track_record.poll(cx, parts, |name| interfaces_with_carrier.contains_key(name))
     }
 }

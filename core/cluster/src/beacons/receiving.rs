@@ -43,14 +43,15 @@ struct Received<'a> {
     interface: &'a String,
     /// The hardware address of the sender.
     mac: Option<[u8; 6]>,
+    /// Describes the sender, and states its grant.
     from: Header<'a>,
     /// Only the marks that concern this node.
     marks: Vec<(IpAddr, Mark<Duration>)>,
     relation: Relation,
     /// The sender was recognised as the partner before this beacon was taken in. `relation` also counts what the beacon
-    /// itself shows, such as a twin (see `partner.rs`).
+    /// itself shows, as in `learn_of_sender`.
     is_partner: bool,
-    /// The marks of this rival have [`Weight::Binding`].
+    /// If the sender is a rival, its marks keep this node even from taking an address over within its own cluster.
     is_binding: bool,
 }
 
@@ -71,13 +72,10 @@ impl Beacons {
         let is_partner =
             self.partner.as_ref().is_some_and(|partner| partner.is_sender(&own.sender, &from.sender));
 
-        // While heartbeats pass, they carry the reports on gateways.
-        if is_partner
-            && !from.gateways.is_empty()
-            && self.partner.as_ref().is_some_and(|partner| !partner.rule.has_recent_echo(now, &times))
-        {
-            self.gateway_reports_received(now, from.sender.address, from.gateways, parts.local);
+        if is_partner {
+            self.hear_gateway_reports(now, &from, &times, parts);
         }
+        // Everything else counts only on an interface that has been opened for beacons.
         if !self.links.contains_key(interface) {
             return;
         }
@@ -94,15 +92,7 @@ impl Beacons {
             .collect();
 
         // What the beacon shows of its sender can change the relation, so that comes first.
-        if let Some(partner) = &mut self.partner
-            && partner.address == from.sender.address
-            && !marks.is_empty()
-        {
-            partner.record_possible_twin(&from.sender);
-        }
-        if has_missed_end_of_pair(&own.sender, &from.sender, parts) {
-            self.former.add(now, from.sender.address);
-        }
+        self.learn_of_sender(now, &own.sender, &from.sender, &marks, parts);
         let senders = Senders {
             own: &own.sender,
             partner: self.partner.as_ref(),
@@ -124,6 +114,37 @@ impl Beacons {
         }
     }
 
+    /// Takes in the partner's reports on whether it reaches its gateways. While heartbeats pass, they carry those instead.
+    fn hear_gateway_reports(&mut self, now: Instant, from: &Header<'_>, times: &Times, parts: &Parts<'_>) {
+        let Some(partner) = &self.partner else { return };
+        if !from.gateways.is_empty() && !partner.rule.has_recent_echo(now, times) {
+            self.gateway_reports_received(now, from.sender.address, from.gateways, parts.local);
+        }
+    }
+
+    /// Notes a sender that may be a former partner, or a *twin*: a partner that has founded a cluster of its own, because the
+    /// two nodes have never exchanged heartbeats.
+    fn learn_of_sender(
+        &mut self,
+        now: Instant,
+        own: &Sender,
+        sender: &Sender,
+        marks: &[(IpAddr, Mark<Duration>)],
+        parts: &Parts<'_>,
+    ) {
+        let shares_addresses = !marks.is_empty();
+        if let Some(partner) = &mut self.partner
+            && partner.address == sender.address
+            && shares_addresses
+        {
+            partner.record_possible_twin(sender);
+        }
+
+        if has_missed_end_of_pair(own, sender, parts) {
+            self.former.add(now, sender.address);
+        }
+    }
+
     /// Notes that the sender can be reached on the link, and at which hardware address.
     fn record_contact(
         &mut self,
@@ -134,6 +155,7 @@ impl Beacons {
     ) {
         let Some(link) = self.links.get_mut(received.interface) else { return };
         let sender = &received.from.sender;
+        let is_listed = parts.peers.get(sender.address).is_some();
 
         if received.relation == Relation::Rival {
             // A rival that shares addresses gets its own copy of each broadcast, if either side can serve alone.
@@ -143,8 +165,9 @@ impl Beacons {
             {
                 link.record_rival_mac(cx.now, mac);
             }
-        } else if parts.peers.get(sender.address).is_some() {
+        } else if is_listed {
             link.hear_member(cx, received.mac, &received.from, own);
+            // Beacons pass on this interface, so the partner's silence there means something from now on.
             if received.is_partner {
                 self.track_record.beacon_arrived(received.interface, parts);
             }
@@ -161,9 +184,9 @@ impl Beacons {
             }
 
             // A holder objects at once. The pair rule decides that for what the partner wants.
-            let asks =
+            let needs_objection =
                 mark == Mark::Asked || (mark == Mark::Wanted && received.relation != Relation::Partner);
-            if asks && parts.addresses.state(address, quorum).may_answer() {
+            if needs_objection && may_answer_for(address, parts, quorum) {
                 link.is_urgent = true;
             }
 
@@ -199,6 +222,7 @@ impl Beacons {
                 partner.record_holder(now, from);
             }
         }
+        // Any beacon from that address ends the partner's silence.
         partner.rule.hear_beacon();
 
         let heard = Heard { grant: from.grant, is_mutual: from.flags.contains(Flags::HEARS_PARTNER) };
@@ -232,9 +256,10 @@ impl Beacons {
 
         let mut yielded = Vec::new();
         for &(address, mark) in &received.marks {
+            let is_served_here = quorum.leases().serves(address);
             if mark == Mark::Wanted {
                 // A former partner acquires the address after its notice, and may not hear of a new holder in time.
-                if received.is_binding && own.needs_majority && !quorum.leases().serves(address) {
+                if received.is_binding && own.needs_majority && !is_served_here {
                     self.rivals.record_claim(now, address, from.sender, from.grant, Weight::Binding);
                 }
                 self.rivals.renew_claim(now, address, &from.sender, from.grant);
@@ -244,8 +269,7 @@ impl Beacons {
             // `Advisory` counts only if this cluster has not held the address lately. `Binding` also prevents a takeover, and
             // `Prevailing` makes this node release the address.
             let mut weight = Weight::Advisory;
-            if quorum.leases().serves(address) {
-                // Both hosts hold the address.
+            if is_served_here {
                 let own_age = self.held_since.get(&address).map_or(Duration::ZERO, |since| now.since(*since));
                 let own_hold = OwnHold { sender: own, age: own_age };
                 let outcome =
@@ -280,13 +304,19 @@ fn is_on_link(address: IpAddr, interface: &String, parts: &Parts<'_>, quorum: &Q
     match parts.local.configured(address) {
         Some(config) => config.interfaces.contains(interface),
         // An address that a reload has removed may be on any link, until it has left.
-        None => parts.addresses.state(address, quorum).may_answer(),
+        None => may_answer_for(address, parts, quorum),
     }
+}
+
+/// Whether this host is entitled to answer for an address, because it serves it or is still releasing it.
+fn may_answer_for(address: IpAddr, parts: &Parts<'_>, quorum: &Quorum) -> bool {
+    parts.addresses.state(address, quorum).may_answer()
 }
 
 /// Whether a listed node still acts as one of a pair, although this node needs a majority. After this node has restarted,
 /// only beacons show that.
 fn has_missed_end_of_pair(own: &Sender, sender: &Sender, parts: &Parts<'_>) -> bool {
+    // `heard` is when its last heartbeat under this node's list arrived.
     sender.is_paired
         && own.needs_majority
         && is_same_cluster(own, sender)

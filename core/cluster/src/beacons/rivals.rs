@@ -112,6 +112,11 @@ impl Answer {
     }
 }
 
+/// When the claim of a beacon that arrives `now`, and states this `grant`, expires.
+fn answer_expiry(now: Instant, grant: Duration) -> Instant {
+    now + grant + ANSWER_LASTS
+}
+
 /// The addresses that this node leaves to one rival.
 pub(super) struct RivalClaims {
     /// The rival's node address.
@@ -135,14 +140,19 @@ struct OwnCluster<'a> {
 }
 
 impl OwnCluster<'_> {
-    /// Whether a node of this cluster holds the address, even if it has not added it to an interface yet.
-    fn holds(&self, address: IpAddr) -> bool {
-        self.leases.serves(address) || self.any_member(|peer| peer.lists.holds.contains(&address))
+    /// Whether this node serves the address, or it is assigned to a member, which may not have added it to an interface yet.
+    fn is_served_or_assigned(&self, address: IpAddr) -> bool {
+        self.is_served_here(address) || self.any_member(|peer| peer.lists.holds.contains(&address))
     }
 
     /// Whether this node serves the address, or a member has added it to an interface.
-    fn serves(&self, address: IpAddr) -> bool {
-        self.leases.serves(address) || self.any_member(|peer| peer.serves(address))
+    fn is_served(&self, address: IpAddr) -> bool {
+        self.is_served_here(address) || self.any_member(|peer| peer.serves(address))
+    }
+
+    /// Whether this node itself has acquired the address.
+    fn is_served_here(&self, address: IpAddr) -> bool {
+        self.leases.serves(address)
     }
 
     fn any_member(&self, matches: impl Fn(&Peer) -> bool) -> bool {
@@ -193,6 +203,20 @@ pub(super) struct Rivals {
 impl Rivals {
     /// Follows a new configuration. New addresses are open, unless they join a settled group.
     pub(super) fn configure(&mut self, now: Instant, configured: &[&AddressConfig]) {
+        self.configure_groups(configured);
+
+        let addresses: BTreeSet<IpAddr> = configured.iter().map(|config| config.address).collect();
+        self.settled.retain(|address| addresses.contains(address));
+        self.open.retain(|address, _| addresses.contains(address));
+        for address in addresses.difference(&self.settled) {
+            self.open.entry(*address).or_default();
+        }
+
+        self.wait_for_answers(now);
+    }
+
+    /// Notes the groups, and settles the new members of those that have a settled address.
+    fn configure_groups(&mut self, configured: &[&AddressConfig]) {
         let mut groups: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
         let mut settled_groups = BTreeSet::new();
         for config in configured {
@@ -208,15 +232,6 @@ impl Rivals {
             self.settled.extend(groups[name].iter().filter(|address| !self.open.contains_key(address)));
         }
         self.groups = groups.into_values().collect();
-
-        let addresses: BTreeSet<IpAddr> = configured.iter().map(|config| config.address).collect();
-        self.settled.retain(|address| addresses.contains(address));
-        self.open.retain(|address, _| addresses.contains(address));
-        for address in addresses.difference(&self.settled) {
-            self.open.entry(*address).or_default();
-        }
-
-        self.wait_for_answers(now);
     }
 
     /// Makes the open addresses wait for answers, since this node may have missed some.
@@ -264,7 +279,7 @@ impl Rivals {
         self.due = Instant::START;
     }
 
-    /// Records a beacon in which a rival claims one of this node's addresses.
+    /// Records a beacon in which a rival claims one of this node's addresses. `grant` is the one that the beacon states.
     pub(super) fn record_claim(
         &mut self,
         now: Instant,
@@ -273,11 +288,7 @@ impl Rivals {
         grant: Duration,
         weight: Weight,
     ) {
-        let first = match self.heard {
-            Some(run) if now.since(run.last) < REMEMBERED => run.first,
-            _ => now,
-        };
-        self.heard = Some(BeaconRun { first, last: now });
+        self.record_rival_heard(now);
 
         // An advisory claim to a settled address has no effect, so a forged beacon delays no failover of a majority.
         if weight > Weight::Advisory && self.settled.remove(&address) {
@@ -286,6 +297,7 @@ impl Rivals {
         let Some(answer) = self.open.get_mut(&address) else { return };
         let previous = *answer;
 
+        // A poll has to bar the address: at once if the claim demands more than before.
         let previous_weight = previous.map_or(Weight::Advisory, |previous| previous.weight);
         if weight > previous_weight {
             self.due = now;
@@ -299,9 +311,18 @@ impl Rivals {
             _ => now + LOG_AFTER,
         };
         // A holder that has shortened its timing may still have its longer lease.
-        let until = previous.map_or(now, |previous| previous.until).max(now + grant + ANSWER_LASTS);
+        let until = previous.map_or(now, |previous| previous.until).max(answer_expiry(now, grant));
         let weight = weight.max(previous_weight);
         *answer = Some(Answer { holder, until, log_at, weight, grant, has_joined: false });
+    }
+
+    /// Extends the run of rivals' beacons, or begins a new one.
+    fn record_rival_heard(&mut self, now: Instant) {
+        let first = match self.heard {
+            Some(run) if now.since(run.last) < REMEMBERED => run.first,
+            _ => now,
+        };
+        self.heard = Some(BeaconRun { first, last: now });
     }
 
     /// Renews a claim whose holder now marks the address as wanted, as a node of a pair does while it releases an address.
@@ -309,7 +330,7 @@ impl Rivals {
         if let Some(Some(answer)) = self.open.get_mut(&address)
             && answer.holder.is_same_daemon(sender)
         {
-            answer.until = answer.until.max(now + grant + ANSWER_LASTS);
+            answer.until = answer.until.max(answer_expiry(now, grant));
         }
     }
 
@@ -336,6 +357,7 @@ impl Rivals {
         now >= self.due || self.is_sweep_due(now)
     }
 
+    /// Only a known rival can be waiting for an address that this cluster gives up.
     fn is_sweep_due(&self, now: Instant) -> bool {
         self.knows_rival(now) && now >= self.sweep_at
     }
@@ -368,7 +390,7 @@ impl Rivals {
 
         // This may extend the wait, and it reads `withheld` as the previous poll has left it.
         self.repeat_wait_after_stall(now);
-        let is_waiting = can_ask && self.is_asking(now);
+        let is_waiting = can_ask && self.awaits_first_answers(now);
         self.schedule_poll(now, is_waiting);
 
         // `compute_withheld` reads the new `barred`.
@@ -382,13 +404,13 @@ impl Rivals {
 
     /// Drops the answers that have expired, after shortening those whose holders are no longer rivals.
     fn expire_answers(&mut self, now: Instant, senders: &Senders<'_>) {
-        for slot in self.open.values_mut() {
-            let Some(answer) = slot else { continue };
+        for claim in self.open.values_mut() {
+            let Some(answer) = claim else { continue };
             if senders.relation(&answer.holder) != Relation::Rival {
                 answer.holder_joined(now, senders.own);
             }
             if now >= answer.until {
-                *slot = None;
+                *claim = None;
             }
         }
     }
@@ -396,20 +418,16 @@ impl Rivals {
     /// Settles the open addresses that have found a holder in this cluster.
     ///
     /// A settled address loses its answer, and is no longer asked for or withheld, so this node can take it over at once. The
-    /// weightier the answer, the stricter the condition. A missing answer is treated as `Advisory`. From the weakest:
-    ///
-    /// - `cluster.holds`: this node serves the address, or it is assigned to a peer.
-    /// - `cluster.serves`: this node serves it, or a peer has added it to an interface.
-    /// - `cluster.leases.serves`: this node itself serves it.
+    /// weightier the answer, the stricter the condition. A missing answer is treated as `Advisory`.
     fn settle(&mut self, now: Instant, cluster: &OwnCluster<'_>) {
         let newly_settled = self.open.extract_if(.., |&address, answer| {
             match answer.map_or(Weight::Advisory, |answer| answer.weight) {
                 // A leader may withdraw an assignment before its node has added the address, so a mere assignment does not
                 // cut the wait for answers short.
-                Weight::Advisory if now < self.asks_until => cluster.serves(address),
-                Weight::Advisory => cluster.holds(address),
+                Weight::Advisory if now < self.asks_until => cluster.is_served(address),
+                Weight::Advisory => cluster.is_served_or_assigned(address),
                 // The claim must keep this node from taking over, even while a member serves the address.
-                Weight::Binding => cluster.leases.serves(address),
+                Weight::Binding => cluster.is_served_here(address),
                 // This node has to release the address, so it must stay barred even while this node still serves it.
                 Weight::Prevailing => false,
             }
@@ -422,11 +440,13 @@ impl Rivals {
     /// This cluster has given them up, as in a migration, so a rival may serve them by now. Sweeps are further apart than a
     /// failover takes.
     fn sweep(&mut self, now: Instant, cluster: &OwnCluster<'_>) {
-        let given_up =
-            self.settled.extract_if(.., |address| self.vacant.contains(address) && !cluster.holds(*address));
+        let given_up = self.settled.extract_if(.., |address| {
+            self.vacant.contains(address) && !cluster.is_served_or_assigned(*address)
+        });
         self.open.extend(given_up.map(|address| (address, None)));
 
-        self.vacant = self.settled.iter().copied().filter(|address| !cluster.holds(*address)).collect();
+        self.vacant =
+            self.settled.iter().copied().filter(|address| !cluster.is_served_or_assigned(*address)).collect();
         self.sweep_at = now + ANSWER_LASTS + cluster.leases.longest_grant().times(2);
     }
 
@@ -463,6 +483,7 @@ impl Rivals {
         self.may_repeat = false;
     }
 
+    /// Sets `expiry` and `due`. `is_waiting`: open addresses are withheld until the wait for first answers ends.
     fn schedule_poll(&mut self, now: Instant, is_waiting: bool) {
         self.expiry = self.open.values().flatten().map(|answer| answer.until).min();
         self.due = if is_waiting {
@@ -497,7 +518,7 @@ impl Rivals {
 
     /// The barred addresses, and the open ones while this node `is_waiting` for first answers.
     fn compute_withheld(&self, leases: &Leases, is_waiting: bool) -> Addresses {
-        // An address that has stayed on this host, fenced, after its lease expired does not wait.
+        // `keeps`: the address has stayed on this host, fenced, after its lease expired. Such an address does not wait.
         let mut withheld: Addresses =
             self.open.keys().copied().filter(|address| is_waiting && !leases.keeps(*address)).collect();
         withheld.merge(&self.barred);
@@ -535,13 +556,13 @@ impl Rivals {
     }
 
     /// Whether some address waits for first answers.
-    fn is_asking(&self, now: Instant) -> bool {
+    fn awaits_first_answers(&self, now: Instant) -> bool {
         now < self.asks_until && !self.open.is_empty()
     }
 
     /// The interval between questions, if the regular beacons are too few.
     pub(super) fn urgent_interval(&self, now: Instant) -> Option<Duration> {
-        if self.is_asking(now) {
+        if self.awaits_first_answers(now) {
             Some(FIRST_QUESTIONS_EVERY)
         } else if self.expiry.is_some_and(|expiry| now + ASK_AGAIN >= expiry) {
             Some(LATER_QUESTIONS_EVERY)

@@ -90,7 +90,7 @@ impl Senders<'_> {
         let is_founding = !sender.knows_cluster() && sender.needs_majority;
         let is_in_this_cluster = is_same_cluster(self.own, sender) || is_founding;
 
-        // A quorum of one needs no other node, so its majority intersects no other.
+        // A quorum alone needs no other node, so its majority intersects no other.
         let either_serves_alone = self.may_be_left_behind_by(sender) || self.is_left_behind(sender);
 
         is_in_this_cluster && !either_serves_alone && self.receives_heartbeats_from(sender)

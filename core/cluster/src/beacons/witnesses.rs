@@ -23,11 +23,13 @@ impl Beacons {
     /// up late.
     pub(super) fn is_witness_missing_link(&self, parts: &Parts<'_>) -> bool {
         let config = &parts.settings.config;
+        let may_serve_any_address = parts.local.configured_count() > 0;
+        let is_requested = |name: &str| self.requested.iter().any(|requested| requested == name);
+
         // This runs with each input, so the cheap test that rules out most servers comes first.
-        // That count is of the virtual IPs that this host may serve.
-        parts.local.configured_count() == 0
+        !may_serve_any_address
             && config.beacons
-            && node_interfaces(parts).any(|name| !self.requested.iter().any(|requested| requested == name))
+            && !node_interfaces(parts).all(is_requested)
             && config.only_votes(parts.settings.endpoint.ip())
     }
 }
