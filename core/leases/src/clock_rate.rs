@@ -81,8 +81,8 @@ impl ClockRate {
     }
 }
 
-/// By how many parts per million the peer's clock has gained on this node's between two samples. The arithmetic
-/// saturates, because a peer can send any reading.
+/// By how many parts per million the peer's clock has gained on this node's between two samples; `None` if the time
+/// between them does not fit into an `i64`. The arithmetic saturates, because a peer can send any reading.
 fn gain_ppm(earlier: Sample, later: Sample) -> Option<i32> {
     let elapsed = later.received_at.since(earlier.received_at);
     let elapsed_micros = i64::try_from(elapsed.0).ok()?.max(1);
@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_runs_too_fast_or_too_slow_is_told_once() {
+    fn a_clock_that_runs_too_fast_or_too_slow_is_reported_once() {
         assert_eq!(reported_rates(0, 20_000, &[1; 20]), [20_000]);
         assert_eq!(reported_rates(0, -30_000, &[1; 20]), [-30_000]);
     }

@@ -19,12 +19,11 @@
 //! # Context
 //!
 //! The caller does step 1 with `death_notice`. `dispatch.rs` passes each notice to `on_death_notice`, and sends the
-//! *revoked* of step 3. Step 4 is in `election.rs` and `leader.rs`. This file uses:
+//! *revoked* of step 3. Step 4 is in `election.rs` and `leader.rs`.
 //!
-//! - `grants` (`grants.rs`): for each peer, until when this node has committed itself not to declare its lease expired.
-//! - `peers` and `pair.mutual_at`: when a peer was last heard, and when the other node of a pair last showed that it
-//!   hears this one. The *peer timeout* of a pair counts from these.
-//! - `poll_leader` (`leading.rs`): runs a round of the leader, and does nothing on other nodes.
+//! This file has no state of its own. `grants` records the death with the *grant*, this node's commitment not to declare
+//! a peer's lease expired before a certain time. In a *pair* either of two voters is a quorum, and takes over from the
+//! other after a silence, the *peer timeout*.
 
 use alloc::vec::Vec;
 
@@ -69,7 +68,7 @@ impl Leases {
             return;
         }
 
-        // No timeout has to wait for the dead node any more.
+        // Timeouts count from these two records of the last contact, and none has to wait for the dead node any more.
         self.peers.forget_contact(node);
         self.pair.mutual_at = None;
 
@@ -78,7 +77,8 @@ impl Leases {
         if self.leads() || self.voters().len() <= RELAYING_VOTERS_MAX {
             out.push(Effect::SendAll(death_notice_of(node, incarnation)));
         }
-        // The leader's own grant has just ended, so it can begin to revoke the node without waiting for its timer.
+
+        // If this node leads, it can begin to revoke the dead one without waiting for its timer.
         self.poll_leader(now, out);
     }
 }

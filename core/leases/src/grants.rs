@@ -16,10 +16,10 @@
 //!
 //! This file only keeps the records, and sends nothing. These files change them:
 //!
-//! - `heartbeat.rs` calls `grant_or_deny` for each heartbeat that it answers, and `reinstate` in a *pair*, where either of two
-//!   voters is a quorum (the *two-node rule*).
-//! - `dispatch.rs` and `leader.rs` call `suspend` when they confirm an expiry, and `revoke` once a majority has confirmed
-//!   it.
+//! - `heartbeat/answers.rs` calls `grant_or_deny` for each heartbeat that it answers. It and `pair.rs` call `reinstate` in a
+//!   *pair*, where either of two voters is a quorum (the *two-node rule*).
+//! - `dispatch/expiry.rs` and the leader call `suspend` when they confirm an expiry, and `revoke` once a majority has
+//!   confirmed it.
 //! - `death.rs` calls `end_after_death_notice`, and `membership/two_nodes.rs` calls `allow_for_own_lease` when a pair
 //!   ends.
 //!
@@ -71,7 +71,8 @@ struct Grant {
     expiry: Instant,
     /// Until then the peer gets no grant, because this node has confirmed that the last one expired.
     suspended_until: Instant,
-    /// Whether the [death notice](super::death) of `incarnation` has arrived.
+    /// Whether the [death notice](super::death) of `incarnation` has arrived: its daemon has died, and its addresses are
+    /// silent.
     dead: bool,
     /// Until then the peer may have a lease that no grant covers, because it was a quorum by itself as a node of a
     /// pair.
@@ -82,6 +83,11 @@ struct Grant {
 impl Grant {
     const fn latest_heartbeat(&self) -> HeartbeatId {
         HeartbeatId { incarnation: self.incarnation, number: self.number }
+    }
+
+    /// Whether a heartbeat was granted, and the latest such came from this incarnation.
+    const fn went_to(&self, incarnation: u64) -> bool {
+        self.incarnation == incarnation && self.number > 0
     }
 }
 
@@ -176,8 +182,7 @@ impl Grants {
     /// may belong to a daemon that is alive, even if its number is lower, since the time of day can be set back.
     pub(super) fn end_after_death_notice(&mut self, now: Instant, member: Member, incarnation: u64) -> bool {
         let Some(grant) = self.members.get_mut(&member) else { return false };
-        let is_latest_granted = grant.incarnation == incarnation && grant.number > 0;
-        if !is_latest_granted || grant.dead {
+        if !grant.went_to(incarnation) || grant.dead {
             return false;
         }
 

@@ -29,16 +29,10 @@
 //!
 //! # Context
 //!
-//! `lib.rs` calls `lapse` and `poll_kept` before it handles any input. This file begins step 1 and does step 5. The
-//! caller sets the time (`quorum/fence.rs` in `core/cluster`) and does the rest of step 1. Steps 2 and 4 are in
-//! `holdings.rs`, and step 3 is in `leader.rs`. The *guard* is a process that removes the addresses if the daemon does
-//! not. This file uses:
-//!
-//! - `holdings` (`holdings.rs`): `keep` turns the held addresses into kept ones, `release_kept` has those removed, and
-//!   `expect_fence` counts the addresses being released as gone at a given time.
-//! - `start_incarnation` (`lib.rs`): increases the incarnation, and drops the grants, the assignment and any leadership.
-//! - `mode()` (`voters.rs`): `Majority`, unless one node is a quorum, as a single voter or in a pair.
-//! - `external.is_active()`: whether CTDB's own mechanism places the addresses, which then do not depend on a lease.
+//! This file owns [`Lapses`]. `lib.rs` calls `poll_kept` before it handles any input, and `lapse` if the lease has expired.
+//! This file begins step 1 and does step 5. The caller sets the time (`quorum/fence.rs` in `core/cluster`) and does the rest
+//! of step 1. Steps 2 and 4 are in `holdings.rs`, which has the state of each address, and step 3 is in `leader.rs`. The
+//! *guard* is a process that removes the addresses if the daemon does not.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -94,7 +88,9 @@ impl Leases {
     /// How long addresses would be kept if the lease ended now.
     #[inline]
     pub fn keeps_for(&self) -> Duration {
-        let may_keep = self.mode() == Mode::Majority && !self.external.is_active();
+        // Addresses that CTDB's own mechanism has placed do not depend on a lease, so a lapse leaves them alone.
+        let addresses_need_lease = !self.external.is_active();
+        let may_keep = self.mode() == Mode::Majority && addresses_need_lease;
         if may_keep { self.lapses.keep_for.unwrap_or_default() } else { Duration::ZERO }
     }
 
@@ -109,7 +105,8 @@ impl Leases {
             // Only a stall ends such a lease, and the next one begins before this node reads any queued message. If it
             // has no committed node list and was still listening for an existing cluster, it therefore has to listen
             // again.
-            self.quarantine.record_stall(self.heartbeats.sent_at(), now, &self.timing);
+            let stalled_at = self.heartbeats.sent_at();
+            self.quarantine.record_stall(stalled_at, now, &self.timing);
         }
 
         // Only held addresses can be kept. Those that the host is still adding are released in any case. `keep` comes
@@ -120,17 +117,20 @@ impl Leases {
         }
         self.release_all(out);
 
-        // A daemon always takes the first branch. The deliberate bug for the tests goes on with the old incarnation, or
-        // serves the kept addresses again without an assignment.
-        if !self.plants.has(Plant::LeaseRevives) {
+        // The plant is a deliberate bug for the tests, which a daemon never has.
+        if self.plants.has(Plant::LeaseRevives) {
+            // It serves the kept addresses again without an assignment, or else goes on with the old incarnation.
+            if keeps_addresses {
+                self.start_incarnation(out);
+                self.holdings.revive_kept();
+            }
+            self.election.step_down();
+        } else {
+            // This drops the grants received, the assignment and any leadership.
             self.start_incarnation(out);
-        } else if keeps_addresses {
-            self.start_incarnation(out);
-            self.holdings.revive_kept();
         }
 
-        // A new incarnation is a follower already, so this matters only with that bug.
-        self.election.step_down();
+        // The addresses count as released once the fence has silenced them, even if the host never reports their removal.
         self.holdings.expect_fence(now + self.timing.fence);
         self.lapses.lapsed = self.lapses.can_be_undone() && self.mode() == Mode::Majority;
     }

@@ -61,8 +61,8 @@
 //!
 //! | | files | subject |
 //! |---|---|---|
-//! | 1 | `message.rs`, `dispatch.rs` | the messages, and which function handles each |
-//! | 2 | `heartbeat.rs` | how a node requests grants, and decides on the requests of others |
+//! | 1 | `message.rs`, `dispatch.rs`, `dispatch/` | the messages, and which function handles each |
+//! | 2 | `heartbeat.rs`, `heartbeat/answers.rs` | how a node requests grants, and decides on the requests of others |
 //! | 3 | `grants.rs`, `own_lease.rs`, `timing.rs` | the grants given, the grants received, and their lengths (rules 2 and 4) |
 //! | 4 | `holdings.rs`, `lapse.rs` | how a node follows assignments, and what it does when its lease ends (rules 1 and 5) |
 //! | 5 | `quarantine.rs` | the start-up silence (rule 6) |
@@ -287,13 +287,13 @@ impl Leases {
     /// Creates a node that starts now and holds no address.
     #[must_use]
     pub fn new(config: Config, now: Instant) -> Self {
-        let Config { me, voters, timing, incarnation, two_node_rule: pairs, plants } = config;
+        let Config { me, voters, timing, incarnation, two_node_rule, plants } = config;
         Self {
             me,
             incarnation,
             timing,
             plants,
-            voters: Voters::new(voters, pairs),
+            voters: Voters::new(voters, two_node_rule),
             quarantine: Quarantine::new(now),
             heartbeats: Heartbeats::new(now),
             backoff: Backoff::default(),
@@ -355,13 +355,17 @@ impl Leases {
     /// When the next [`Input::Wake`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Instant {
-        // The next heartbeat, the end of the lease, this node's turn to campaign, the leader's next round (or the loss of
-        // the leader), and the release of kept addresses.
-        self.heartbeat_due()
-            .min(self.lease_end().unwrap_or(Instant::NEVER))
-            .min(self.campaign_deadline().unwrap_or(Instant::NEVER))
-            .min(self.leader_deadline().unwrap_or(Instant::NEVER))
-            .min(self.holdings.kept_until().unwrap_or(Instant::NEVER))
+        let heartbeat_due = self.heartbeat_due();
+        let deadlines = [
+            self.lease_end(),
+            // This node's turn to campaign.
+            self.campaign_deadline(),
+            // The leader's next round, or a follower's loss of its leader.
+            self.leader_deadline(),
+            // The release of kept addresses.
+            self.holdings.kept_until(),
+        ];
+        deadlines.into_iter().flatten().fold(heartbeat_due, Instant::min)
     }
 
     /// Ends the lease if it has expired, and follows up on the addresses of a lease that ended earlier.
@@ -402,9 +406,9 @@ impl Leases {
             return None;
         }
 
-        // The number of grants depends on the time only with a planted bug.
-        let needed = self.grants_needed(Instant::START);
-        self.lease.end(needed, self.timing.lease)
+        // Any time will do here, because only a planted bug looks at it.
+        let renewed_at = self.lease_renewed_at(Instant::START);
+        self.lease.end(renewed_at, self.timing.lease)
     }
 
     /// Whether this node has a lease, and its start-up silence is over.
@@ -456,22 +460,26 @@ impl Leases {
 
     /// Whether the grants that this node has received amount to a lease at this time.
     fn has_lease(&self, now: Instant) -> bool {
-        self.lease.end(self.grants_needed(now), self.timing.lease).is_some_and(|end| now < end)
+        self.lease.end(self.lease_renewed_at(now), self.timing.lease).is_some_and(|end| now < end)
     }
 
-    /// How many grants from other voters make a quorum together with this node.
-    fn grants_needed(&self, now: Instant) -> usize {
+    /// When this node sent the latest heartbeat that a quorum has granted. Its lease counts from then.
+    fn lease_renewed_at(&self, now: Instant) -> Option<Instant> {
+        self.lease.renewed_at(self.grants_needed(now)?)
+    }
+
+    /// How many grants from other voters make a quorum together with this node; `None` if no number of them does.
+    fn grants_needed(&self, now: Instant) -> Option<usize> {
         if !self.voters.contains(self.me) || self.voters.is_abstaining() {
-            // No number of grants gives such a node a lease.
-            return usize::MAX;
+            return None;
         }
 
         let needed = self.voters.quorum() - 1;
         // The planted bug needs no more grants than there are live voters.
         if self.plants.has(Plant::LivingMajority) {
-            return needed.min(self.recently_live(now).max(1));
+            return Some(needed.min(self.recently_live(now).max(1)));
         }
-        needed
+        Some(needed)
     }
 
     /// How many voters have been given a grant within half a lease. Only a planted bug calls this.
@@ -485,10 +493,12 @@ impl Leases {
 
     /// Whether this node must not grant, vote, campaign or confirm an expiry yet.
     fn is_quarantined(&self, now: Instant) -> bool {
-        // A lease under the two-node rule does not show that the others have stopped serving.
+        // A lease from a majority shows that this node's list of voters is in use, so it need not defer to another list. A
+        // lease that a node has granted itself shows nothing.
         let has_majority_lease = self.lease.is_held() && self.mode() == Mode::Majority;
-        let is_silent = self.quarantine.applies(now, &self.timing, has_majority_lease)
-            && !self.plants.has(Plant::NewcomerSpeaks);
+        let must_defer = !has_majority_lease && self.quarantine.is_deferring(now);
+        let is_starting = self.quarantine.is_starting(now, &self.timing);
+        let is_silent = (is_starting || must_defer) && !self.plants.has(Plant::NewcomerSpeaks);
 
         is_silent || self.voters.is_abstaining()
     }
@@ -533,6 +543,7 @@ impl Leases {
     /// Whether this node has ever given `member` a grant.
     #[must_use]
     pub fn has_seen(&self, member: Member) -> bool {
+        // Without a grant, the latest granted incarnation is 0.
         self.grants.latest_granted(member).incarnation > 0
     }
 

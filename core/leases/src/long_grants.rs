@@ -1,16 +1,21 @@
-//! Grants that are longer than [`Timing::longest`](super::timing::Timing::longest), for long failover times.
+//! How long a grant may be, and how long a node has to wait for grants that it does not know.
 //!
-//! A node forgets its grants when it restarts. It therefore begins with a *start-up silence*, which lasts as long as
-//! the longest grant. Grants for a `timing` above 560 ms would outlast the usual silence, so they need an *extension*
-//! of it.
+//! A *grant* is a voter's commitment not to declare a peer's lease expired for some time. A node forgets its grants when it
+//! restarts, so it begins with a *start-up silence* that lasts as long as the longest grant. That is the sum of:
+//!
+//! - `LONGEST`, the 700 ms that apply to every cluster;
+//! - the *allowance*, which follows from this node's fence and number of addresses. `Timing::longest` is these two parts;
+//! - the *extension* for a `timing` above 560 ms, which the caller passes to `extend_grants`. This file owns it.
 //!
 //! This file's part of the guarantee: a node gives no grant above `grant_limit`, which its next start-up silence covers.
-//! The caller has to store the extension on disk before it raises the limit here, and to pass it in again after a
-//! restart. There are three exceptions: the 30 s grants of `external.rs` and the grants in a pair, on which no address's
-//! safety rests, and an allowance that has not been stored (step 5).
+//! `heartbeat/answers.rs` enforces that limit. The caller has to store the extension on disk before it raises the limit
+//! here, and to pass it in again after a restart. There are three exceptions: the 30 s grants of `external.rs` and the
+//! grants in a pair, on which no address's safety rests, and an allowance that has not been stored (step 5).
 //!
-//! This file only holds the limits. The cluster machine carries out these steps, in its `quorum/grant_limit.rs` and
-//! `quorum/timing.rs`:
+//! # The caller's part
+//!
+//! The cluster machine carries out these steps, in its `quorum/grant_limit.rs` and `quorum/timing.rs`. The *limit* that it
+//! stores is a failover time, from which it computes the extension.
 //!
 //! 1. A node with a long timing stores it as its *limit*. Only then does it give such grants, and offer them in its
 //!    heartbeats.
@@ -22,18 +27,6 @@
 //! 5. The *allowance* that the kernel fence and many addresses add to grants is stored with the limit, and waited out
 //!    in the same way. Grants do not wait for that write, since a full disk would then be an outage. A failure is
 //!    logged as `grant-limit-not-stored`.
-//!
-//! # Context
-//!
-//! A *grant* is a voter's commitment not to declare a peer's lease expired for some time. `grant_length` in
-//! `heartbeat.rs` enforces the limit, and `quarantine.rs` keeps the silence. The longest grant is the sum of three parts:
-//!
-//! - `LONGEST`, the 700 ms that apply to every cluster;
-//! - the *allowance*, which follows from this node's fence and number of addresses. `Timing::longest` includes it;
-//! - the *extension*, which the caller passes to `extend_grants`.
-//!
-//! The *limit* that the caller stores is a failover time, from which it computes the extension. `grant_limit` here is the
-//! whole sum. `with_drift` adds the margin for clock drift, 3 % and 1 ms.
 
 use standin_base::time::{Duration, Instant};
 
@@ -85,6 +78,7 @@ impl Leases {
             return false;
         }
 
+        // Like each grant, a silence includes a margin for clock drift.
         let silence_end = now + with_drift(self.timing.longest() + extension);
         self.grants.last_expiry() <= silence_end
     }

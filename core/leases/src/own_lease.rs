@@ -8,8 +8,9 @@
 //! rests on.
 //!
 //! `Leases` owns this as its field `lease`, and supplies the lease's length and `grants_needed`, the quorum without this node.
-//! `heartbeat.rs` records the heartbeats and begins the lease, `dispatch.rs` records the grants, and `lapse.rs` ends the lease.
-//! A change of the voters, of the timing or of the incarnation discards the grants, by `carry_over`.
+//! `heartbeat.rs` records the heartbeats and begins the lease, `dispatch/replies.rs` records the grants, and `lapse.rs` ends the
+//! lease. When the voters or the timing change, `carry_over` discards the grants and keeps the lease's end. When this node starts
+//! a new *incarnation*, that is, gives its lease up, it keeps neither.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -99,7 +100,8 @@ impl OwnLease {
         self.sent.iter().map(|heartbeat| heartbeat.sent_at).find(|sent_at| now.since(*sent_at) < window)
     }
 
-    /// Counts a voter's grant from `sent_at`, unless that voter has granted a later heartbeat already.
+    /// Counts a voter's grant from `sent_at`, unless that voter has granted a later heartbeat already. Only tests and a
+    /// deliberate bug for them call this from another file.
     pub(super) fn count_grant(&mut self, voter: Member, sent_at: Instant) {
         if let Some(previous) = self.granted_at(voter) {
             if sent_at <= previous {
@@ -135,12 +137,11 @@ impl OwnLease {
         self.grants.get(&voter).copied()
     }
 
-    /// When a lease of this length ends or has ended; `None` if there was none.
-    pub(super) fn end(&self, grants_needed: usize, length: Duration) -> Option<Instant> {
-        let Some(renewed_at) = self.renewed_at(grants_needed) else { return self.carried_over };
-
-        let carried_over = self.carried_over.unwrap_or(Instant::START);
-        Some((renewed_at + length).max(carried_over))
+    /// When a lease of this length ends or has ended, given its [last renewal](Self::renewed_at); `None` if there was none.
+    pub(super) fn end(&self, renewed_at: Option<Instant>, length: Duration) -> Option<Instant> {
+        let renewed_end = renewed_at.map(|renewed_at| renewed_at + length);
+        // The later of the two counts, and `None` sorts first.
+        renewed_end.max(self.carried_over)
     }
 
     /// Discards all grants, including those that are still on their way. The lease that they gave lasts until `end`.

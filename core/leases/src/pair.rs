@@ -13,13 +13,15 @@
 //!
 //! A heartbeat that a granted one has overtaken makes no node release anything.
 //!
-//! `heartbeat.rs` calls the rules for each heartbeat of the partner, and carries out rule 2. The leader's placement in
-//! `core/cluster` applies rule 3, by `partner_keeps`. The rules use these parts of `Leases`:
+//! *Admission* means that the caller has to allow each assigned address before this node acquires it. An *incarnation* is
+//! the number that a node increases whenever it starts or loses its lease. A node *revokes* its partner's incarnation when
+//! it takes that for lost.
 //!
-//! - `holdings`: this node's addresses. One `is_admitted` once the caller has allowed this node to acquire it.
-//! - `grants` and `report_of`: the partner's latest heartbeat that this node has granted, and the report in it.
-//! - `start_incarnation`: gives up the lease and releases the addresses. An *incarnation* ends with its lease.
-//! - `plants`: deliberate bugs that the tests must find. In production `plants.has(..)` is always false.
+//! This file owns [`Pair`]. In a pair, `heartbeat/answers.rs` calls `on_partner_heartbeat` for each heartbeat, and
+//! `compare_claims` and `on_partner_report` if it grants that. It also carries out rule 2, by `spares_partner`. The leader's
+//! placement in `core/cluster` applies rule 3, by `partner_keeps`.
+//!
+//! A condition `plants.has(…)` is a deliberate bug for the tests. It is always false in a daemon.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -43,11 +45,11 @@ pub(super) struct Pair {
     senior: Addresses,
     /// What the partner has reported while this node had not granted any of its heartbeats.
     early_claims: EarlyClaims,
-    /// The grant length that the partner's last heartbeat requested. `heartbeat.rs` sets it, and `peer_timeout` allows for it.
+    /// The grant length that the partner's last heartbeat requested. `Leases::peer_timeout` allows for it.
     pub(super) partner_requests: Duration,
     /// Whether assigned addresses wait for the caller's [admission](super::admission). The next two fields stay unset without it.
     pub(super) requires_admission: bool,
-    /// When the last heartbeat arrived that showed that the partner hears this node. `heartbeat.rs` sets it, a death notice
+    /// When the last heartbeat arrived that showed that the partner hears this node. The partner's death
     /// clears it, and `Leases::apart_at` counts the partner's timeout from it.
     pub(super) mutual_at: Option<Instant>,
     /// The number of this node's last heartbeat before an assignment added an address. `holdings.rs` sets it. The partner's
@@ -69,6 +71,20 @@ impl EarlyClaims {
     }
 }
 
+/// What the rules need to know of a heartbeat from the partner.
+pub(super) struct PartnerHeartbeat<'a> {
+    pub(super) partner: Member,
+    /// Its incarnation and number. The later of two heartbeats compares as greater.
+    pub(super) id: HeartbeatId,
+    /// The length of the grant that it requests.
+    pub(super) requested: Duration,
+    pub(super) report: &'a Report,
+    /// Whether the partner has sent it as the leader of the current term.
+    pub(super) partner_leads: bool,
+    /// Whether it shows that the partner receives this node's messages.
+    pub(super) partner_hears_me: bool,
+}
+
 impl Leases {
     /// Whether the partner keeps an address that both nodes hold, because it has served it since before the split.
     pub fn partner_keeps(&self, address: IpAddr) -> bool {
@@ -83,10 +99,39 @@ impl Leases {
 
     /// Whether a partner whose incarnation was revoked may go on with that incarnation (rule 2). It has held its lease
     /// throughout, since in a pair it needs no grant, and a new incarnation would end its clients' connections.
-    ///
-    /// `is_excluded` says that the leader has forbidden grants to the partner, for blocking it.
-    pub(super) fn spares_partner(&self, is_excluded: bool) -> bool {
-        self.mode() == Mode::Pair && !is_excluded && !self.plants.has(Plant::PairLeaderKeepsAll)
+    pub(super) fn spares_partner(&self) -> bool {
+        self.mode() == Mode::Pair && !self.plants.has(Plant::PairLeaderKeepsAll)
+    }
+
+    /// Records the contact with the partner, and releases this node's addresses if it has to yield. This comes before the
+    /// decision on the heartbeat's grant, and also happens while this node grants nothing.
+    pub(super) fn on_partner_heartbeat(
+        &mut self,
+        now: Instant,
+        heartbeat: &PartnerHeartbeat<'_>,
+        out: &mut Vec<Effect>,
+    ) {
+        let &PartnerHeartbeat { partner, id, .. } = heartbeat;
+
+        // This node may have revoked its partner while they were apart. The leader of the current term overrules that.
+        if heartbeat.partner_leads {
+            self.grants.reinstate(partner);
+        }
+
+        // A late duplicate must not delay the takeover from a partner that has died since.
+        let granted = self.grants.latest_granted(partner);
+        let is_duplicate = id.incarnation == granted.incarnation && id.number <= granted.number;
+        let is_voter_with_admission = self.partner().is_some();
+        if heartbeat.partner_hears_me && is_voter_with_admission && !is_duplicate {
+            self.pair.mutual_at = Some(now);
+        }
+
+        // An outdated heartbeat must neither shorten the wait for the partner nor make this node release anything.
+        if !self.is_heartbeat_overtaken(now, partner, id) {
+            self.pair.partner_requests = heartbeat.requested;
+            self.note_early_claims(partner, heartbeat.report);
+            self.yield_if_in_conflict(now, heartbeat, out);
+        }
     }
 
     /// Works out which of the partner's claims are senior (rule 3), from a report that has been granted but not yet stored.
@@ -98,7 +143,7 @@ impl Leases {
         }
 
         let early_claims = core::mem::take(&mut self.pair.early_claims);
-        if !self.holdings.overlaps(&report.lists().holds) {
+        if !self.is_in_conflict_with(report) {
             self.pair.senior.clear();
             return;
         }
@@ -122,7 +167,7 @@ impl Leases {
 
     /// Remembers the claims of a partner that has had no grant yet, for example during the start-up silence. Only granted
     /// reports are stored, but these too show who has served first.
-    pub(super) fn note_early_claims(&mut self, partner: Member, report: &Report) {
+    fn note_early_claims(&mut self, partner: Member, report: &Report) {
         if !self.pair.requires_admission || self.report_of(partner).is_some() {
             return;
         }
@@ -141,25 +186,15 @@ impl Leases {
     /// Whether a later heartbeat of the partner has a running grant.
     ///
     /// A stream delivers what was sent during a partition long after datagrams have begun to pass again.
-    pub(super) fn is_heartbeat_overtaken(
-        &self,
-        now: Instant,
-        partner: Member,
-        heartbeat: HeartbeatId,
-    ) -> bool {
+    fn is_heartbeat_overtaken(&self, now: Instant, partner: Member, heartbeat: HeartbeatId) -> bool {
         self.grants.is_active(now, partner) && heartbeat < self.grants.latest_granted(partner)
     }
 
     /// Releases all addresses if the partner holds some of them too, and this node has to yield (rules 1 and 4).
-    ///
-    /// `number` and `report` are from the partner's heartbeat. `is_deaf_leader` says that the partner leads, and does not hear
-    /// this node.
-    pub(super) fn resolve_pair_conflict(
+    fn yield_if_in_conflict(
         &mut self,
         now: Instant,
-        number: u64,
-        report: &Report,
-        is_deaf_leader: bool,
+        heartbeat: &PartnerHeartbeat<'_>,
         out: &mut Vec<Effect>,
     ) {
         let is_first_meeting = !self.pair.has_met;
@@ -167,21 +202,27 @@ impl Leases {
 
         // Heartbeats are numbered from the start, so a partner with a higher number was serving when this node came up.
         let has_started_later = is_first_meeting
-            && number > self.heartbeats.number()
+            && heartbeat.id.number > self.heartbeats.number()
             && !self.plants.has(Plant::BootingPartnerStays);
+        let is_deaf_leader = heartbeat.partner_leads && !heartbeat.partner_hears_me;
         let must_yield = has_started_later || (is_deaf_leader && self.yields_to_deaf_leader(now));
 
-        if must_yield && self.lease.is_held() && self.holdings.overlaps(&report.lists().holds) {
+        if must_yield && self.lease.is_held() && self.is_in_conflict_with(heartbeat.report) {
+            // The new incarnation releases all addresses, and the partner should learn of that at once.
             self.start_incarnation(out);
-            // The partner should learn of the release at once.
             self.heartbeats.send_at(now);
         }
+    }
+
+    /// Whether the partner holds an address that is assigned to this node.
+    fn is_in_conflict_with(&self, partner_report: &Report) -> bool {
+        self.holdings.overlaps(&partner_report.lists().holds)
     }
 
     /// Whether this node gives way to a leader that does not hear it. In such an asymmetric partition the leader serves
     /// everything, and cannot be told otherwise.
     fn yields_to_deaf_leader(&self, now: Instant) -> bool {
-        // With admission, the caller settles this by beacons.
+        // With admission, the caller settles this by beacons, its own announcements on the addresses' link.
         if self.pair.requires_admission && !self.plants.has(Plant::HolderYieldsToDeafPartner) {
             return false;
         }

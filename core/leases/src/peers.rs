@@ -7,9 +7,9 @@
 //!
 //! An *exclusion* is the leader's instruction to give no grants to a node that blocks it.
 //!
-//! `Leases` owns this as its field `peers`. `dispatch.rs` records each contact and acknowledged digest. `heartbeat.rs` resolves
-//! and stores the reports, and applies the exclusions. `election.rs` stores the reports in votes, and clears the exclusions in a
-//! new term. Peers are identified by `Member`, their number in the node list.
+//! `Leases` owns this as its field `peers`. `dispatch.rs` records each contact, and `dispatch/replies.rs` each acknowledged
+//! digest. `heartbeat/answers.rs` resolves and stores the reports, and applies the exclusions. `election.rs` stores the reports
+//! in votes, and clears the exclusions in a new term. A `Member` is a node's number.
 
 use alloc::sync::Arc;
 
@@ -24,6 +24,9 @@ use super::relative::{Count, Renumber, Shift};
 
 /// How long the exclusions in a leader's heartbeat apply, unless another heartbeat replaces them.
 const EXCLUSION_VALIDITY: Duration = Duration::from_secs(1);
+
+/// The digest that a reply names if this node knows no lists of its receiver.
+const NO_DIGEST: u64 = 0;
 
 /// What this node has received from one peer, whether or not it has granted its heartbeats.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -69,12 +72,14 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    /// Records that a message arrived. Returns whether the sender had been silent for `window`.
-    pub(super) fn record_contact(&mut self, now: Instant, from: Member, window: Duration) -> bool {
-        let contact = self.contacts.entry(from).or_default();
-        let was_silent = !contact.is_heard_within(now, window);
-        contact.heard_at = Some(now);
-        was_silent
+    /// Records that a message arrived.
+    pub(super) fn record_contact(&mut self, now: Instant, from: Member) {
+        self.contacts.entry(from).or_default().heard_at = Some(now);
+    }
+
+    /// Whether a message from `member` arrived within `window`.
+    pub(super) fn is_heard_within(&self, now: Instant, member: Member, window: Duration) -> bool {
+        self.contacts.get(&member).is_some_and(|contact| contact.is_heard_within(now, window))
     }
 
     /// The nodes from which a message arrived within `window`.
@@ -131,10 +136,10 @@ impl Peers {
         self.contacts.get(&member).is_some_and(|contact| contact.acknowledged == digest)
     }
 
-    /// The digest of a node's lists as known here; 0 if none are.
+    /// The digest of a node's lists as known here, for a reply to it; [`NO_DIGEST`] if none are.
     pub(super) fn digest_of(&self, member: Member) -> u64 {
         let lists = self.contacts.get(&member).and_then(|contact| contact.lists.as_ref());
-        lists.map_or(0, |known| known.digest)
+        lists.map_or(NO_DIGEST, |known| known.digest)
     }
 
     /// A node's lists, if those with this digest are known.
@@ -143,6 +148,8 @@ impl Peers {
     }
 
     /// Returns a report with its lists; `None` if it has only a digest, and that is not the digest of the known lists.
+    ///
+    /// If the report brings its lists, they become the known ones.
     #[inline]
     pub(super) fn resolve_lists(&mut self, from: Member, report: Report) -> Option<Report> {
         let contact = self.contacts.entry(from).or_default();
@@ -206,9 +213,9 @@ impl Peers {
     }
 
     /// Replaces the peers' incarnations by small numbers in the same order.
-    pub(super) fn renumber(&mut self, map: &mut Renumber<'_>) {
+    pub(super) fn renumber(&mut self, renumber: &mut Renumber<'_>) {
         for (member, report) in &mut self.reports {
-            report.incarnation = map(Count::Incarnation(*member), report.incarnation);
+            report.incarnation = renumber(Count::Incarnation(*member), report.incarnation);
         }
     }
 }

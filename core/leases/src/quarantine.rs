@@ -9,14 +9,12 @@
 //! majority need not overlap with this node's, so it stays silent for as long as it keeps hearing of them. See
 //! [`foreign_lists`](super::foreign_lists).
 //!
-//! *Quarantine* covers both reasons to be silent: the start-up silence (`is_starting`), and deferring. `Leases::is_quarantined`
-//! asks `applies`, and adds a third reason, that the node abstains (`voters.rs`). The state is changed from these files:
+//! `Leases::is_quarantined` combines the two reasons to be silent, `is_starting` and `is_deferring`. This file only keeps
+//! the times, which these files change:
 //!
 //! - `voters.rs` and `admission.rs` restart the silence, and `long_grants.rs` extends it.
-//! - `foreign_lists.rs` defers, and `heartbeat.rs` stops that when a node with the same list holds addresses.
+//! - `foreign_lists.rs` defers, and `heartbeat/answers.rs` stops that when a node with the same list holds addresses.
 //! - `membership.rs` sets `is_blank`, and `lapse.rs` records stalls.
-//!
-//! `Timing::longest` is the usual limit of a grant, and `with_drift` adds the margin for clock drift.
 
 use standin_base::time::{Duration, Instant};
 
@@ -42,6 +40,7 @@ pub(super) struct Quarantine {
     /// again.
     counts_from: Instant,
     /// Until when this node is silent because of a foreign list, unless it has a lease from a majority.
+    /// `Instant::START`, which is never in the future, if it does not defer.
     defer_until: Instant,
     /// When this node last learnt first-hand that nodes with a foreign list are serving.
     foreign_seen_at: Option<Instant>,
@@ -50,7 +49,8 @@ pub(super) struct Quarantine {
     /// The extension that the next silence needs at least. `restart` applies it, because raising `extension` after a silence
     /// has ended could make that silence begin again.
     next_extension: Duration,
-    /// Whether this node has no committed voter list. Its silence is then also its time to hear of an existing cluster.
+    /// Whether this node is *blank*: it has no voter list that a cluster has agreed on. Its silence is then also its time to
+    /// hear of an existing cluster.
     #[cfg_attr(feature = "serde", serde(default))]
     is_blank: bool,
 }
@@ -69,13 +69,6 @@ impl Quarantine {
         }
     }
 
-    /// Whether this node has to be silent, for either reason.
-    pub(super) fn applies(&self, now: Instant, timing: &Timing, has_majority_lease: bool) -> bool {
-        // A lease from a majority shows that this node's list is in use. A lease that a node has granted itself does not.
-        let is_deferring = !has_majority_lease && now < self.defer_until;
-        self.is_starting(now, timing) || is_deferring
-    }
-
     /// Whether the start-up silence still lasts.
     pub(super) fn is_starting(&self, now: Instant, timing: &Timing) -> bool {
         now < self.end(timing)
@@ -83,7 +76,8 @@ impl Quarantine {
 
     /// When the start-up silence ends.
     pub(super) fn end(&self, timing: &Timing) -> Instant {
-        self.counts_from + with_drift(timing.longest() + self.extension)
+        let longest_grant = timing.longest() + self.extension;
+        self.counts_from + with_drift(longest_grant)
     }
 
     /// Begins the start-up silence again, as if this node had just started.
@@ -122,8 +116,13 @@ impl Quarantine {
 
 /// Deferring to foreign lists.
 impl Quarantine {
-    /// Records that nodes with a foreign list are serving. A start-up silence begins again, and any other lasts half a
-    /// lease.
+    /// Whether this node has recently been told to [defer](Self::defer).
+    pub(super) fn is_deferring(&self, now: Instant) -> bool {
+        now < self.defer_until
+    }
+
+    /// Records that nodes with a foreign list are serving. This node defers for half a lease, and a start-up silence that
+    /// still lasts begins again.
     pub(super) fn defer(&mut self, now: Instant, timing: &Timing, knowledge: Knowledge) {
         if self.is_starting(now, timing) {
             self.counts_from = now;
