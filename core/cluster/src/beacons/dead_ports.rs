@@ -13,17 +13,21 @@
 //! If no next hop answers there either, the node is *cut off*, and lowers its own rank for the link's addresses. No node demotes
 //! another. A rank only influences where addresses are placed, so a wrong verdict can cause a move, but not split brain.
 //!
-//! `node/settle.rs` calls `poll_ports`, and `mod.rs` passes the heartbeats' field in and out. The results are `is_suspect`,
-//! which makes `missed_peers.rs` ask for probes of the gateway, and `is_cut_off`, which `probing.rs` turns into a verdict.
+//! The node calls [`Beacons::poll_ports`] with each input. The results are `Link::is_suspect`, which calls for probes of the
+//! link's next hop, and `Link::is_cut_off`. This file also owns the counters of each `Contact`, the record of one peer on one
+//! link:
 //!
-//! This file extends `Link` and `Contact`. `link.rs` sends the regular ping (`pinged`) and records replies (`replied`). It
-//! also resets `missed_pings` and sets `has_returned`, on a reply or a change of the carrier. `missed_pings` is 0 while a
-//! peer replies, counts up during a burst, and stays at `BURST` while the peer is lost. `rechecks` counts a further burst
-//! down without ending the loss.
+//! | The peer          | `missed_pings`      | `rechecks`        |
+//! |-------------------|---------------------|-------------------|
+//! | replies           | 0                   | ignored           |
+//! | gets a burst      | counts up           | 0                 |
+//! | is lost           | `BURST` or more     | 0                 |
+//! | is rechecked      | `BURST` or more     | counts down       |
 //!
-//! `Link::gateway` has the results of the probes: `is_missing` means that no next hop answers, or that there is none. A
-//! *heartbeat path* is a route between two node addresses. A `Plant` is a bug that a test switches on; in production
-//! `plants.has(..)` is false.
+//! `link.rs` sends the regular ping (`pinged`) and records replies (`replied`). It also resets `missed_pings` and sets
+//! `has_returned`, on a reply or a change of the carrier. A `Plant` is a bug that only tests switch on.
+
+mod loss_field;
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,8 +37,9 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Member, Plant};
 
+use self::loss_field::Loss;
 use super::frame::Header;
-use super::link::{Contact, Link};
+use super::link::{Contact, Destination, Link};
 use super::{Beacons, Parts};
 use crate::addresses::local::LocalAddresses;
 use crate::api::config::{AddressConfig, Config};
@@ -43,12 +48,6 @@ use crate::quorum::Quorum;
 use crate::transport::datagram;
 use crate::transport::peers::{Peer, Peers};
 
-/// The tag of the heartbeat's field that reports losses. Even an empty field says that its sender replies to pings.
-///
-/// Each loss is a little-endian `u16` with the lost node's number, and another with the size of the sender's side.
-const TAG: u8 = 9;
-/// The most losses that one heartbeat reports.
-const LOSSES_MAX: usize = 24;
 /// The number of pings in a burst. With 30 % loss in each direction, one burst in 700,000 goes unanswered.
 const BURST: u8 = 20;
 /// The interval between checks while a burst runs. Each check sends one of its pings.
@@ -62,13 +61,33 @@ const PATH_CHECKS: u8 = 12;
 /// A lost node gets only one ping a second, so it may have returned unnoticed this long after its burst began.
 const LOSS_IS_OLD: Duration = Duration::from_secs(3);
 /// A reply to the previous regular ping is younger than this.
-const PREVIOUS_REPLY: Duration = Duration::from_millis(1_500);
+const PREVIOUS_REPLY_WITHIN: Duration = Duration::from_millis(1_500);
+/// The size of a side on which this node reaches nobody.
+const ALONE: u16 = 1;
+/// Stands for the side of a peer that has not lost this node. It outnumbers nobody.
+const NOT_LOST: u16 = 0;
+
+/// Whether heartbeats to and from a peer pass on one link.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum HeartbeatPath {
+    /// They are not meant to: none of them is sent from an address on this link.
+    Absent,
+    Broken,
+    Working,
+}
+
+/// A link during one check.
+struct CheckedLink<'a> {
+    link: &'a mut Link,
+    /// The size of this node's side there.
+    side: u16,
+}
 
 /// What a peer's last heartbeat says about this node.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct LossReport {
-    /// The size of the peer's side if it has lost this node, and 0 if it has not.
+    /// The size of the peer's side if it has lost this node, and [`NOT_LOST`] if it has not.
     side: u16,
     /// The peer had lost this node before this daemon started, which therefore cannot know on which link.
     is_inherited: bool,
@@ -113,19 +132,20 @@ impl DeadPorts {
 
     /// Appends this node's losses to the tagged fields of a heartbeat.
     pub(crate) fn put_field(&self, fields: &mut Vec<u8>) {
-        datagram::put_field(fields, TAG, &self.losses);
+        datagram::put_field(fields, loss_field::TAG, &self.losses);
     }
 
     /// Takes in the tagged fields of a peer's newest heartbeat.
     pub(crate) fn heartbeat_received(&mut self, from: IpAddr, fields: &[u8], me: Member) {
-        let Some(losses) = datagram::field(fields, TAG) else {
+        let Some(losses) = datagram::field(fields, loss_field::TAG) else {
             self.reports.remove(&from);
             return;
         };
 
-        let side = side_that_lost(me, losses).unwrap_or(0);
+        let side = loss_field::side_that_lost(me, losses).unwrap_or(NOT_LOST);
         // A loss is inherited if every report that this daemon has had from the peer contained it.
-        let is_inherited = side > 0 && self.reports.get(&from).is_none_or(|previous| previous.is_inherited);
+        let is_inherited =
+            side != NOT_LOST && self.reports.get(&from).is_none_or(|previous| previous.is_inherited);
         self.reports.insert(from, LossReport { side, is_inherited });
     }
 
@@ -156,50 +176,39 @@ impl DeadPorts {
         let pinged = link.pinged.unwrap_or(now);
         let misses_per_ping = if parts.settings.plants.has(Plant::OneLostBeaconBlames) { BURST } else { 1 };
 
-        // This node itself is on its side.
-        let mut side = 1;
+        let mut side = ALONE;
         for (node, peer) in parts.peers.iter() {
-            if !is_running(peer, now) {
+            if !has_fresh_heartbeat(peer, now) {
                 continue;
             }
 
-            let path_works = link.heartbeat_path_works(node, peer, parts);
+            let path = link.heartbeat_path(node, peer, parts);
             let report = self.reports.get(&node);
             let contact = link.contacts.entry(node).or_default();
-            contact.record_path_check(path_works, self.is_bursting);
+            contact.record_path_check(path, self.is_bursting);
             if report.is_none() {
                 // The peer no longer replies to pings, so its earlier replies must not make this node expect more.
                 contact.replied = None;
             }
             let can_be_lost = report.is_some_and(|report| contact.was_reached() || report.is_inherited);
 
-            // The first case that applies decides: reached, never expected, reply not due yet, need not be here, in a burst,
-            // or lost and being rechecked.
-            if path_works == Some(true) || contact.replied >= Some(pinged) {
+            let is_reached = path == HeartbeatPath::Working || contact.replied >= Some(pinged);
+            let may_reply_be_on_its_way = !contact.has_missed_ping() && now.since(pinged) < BURST_EVERY;
+
+            if is_reached {
                 contact.has_returned |= contact.is_lost();
                 contact.missed_pings = 0;
                 side += 1;
             } else if !can_be_lost {
                 contact.missed_pings = 0;
-            } else if contact.missed_pings == 0 && now.since(pinged) < BURST_EVERY {
-                // The reply may be on its way. After a stall or a restart, the last one is too old to assume that.
-                if contact.has_replied_within(now, PREVIOUS_REPLY) {
+            } else if may_reply_be_on_its_way {
+                // After a stall or a restart, the last reply is too old to count on the next.
+                if contact.has_replied_within(now, PREVIOUS_REPLY_WITHIN) {
                     side += 1;
                 }
             } else if self.may_be_absent(node, &link.name) {
                 contact.missed_pings = 0;
-            } else if !contact.is_lost() {
-                // A first burst starts with no misses, and a repeated one with one.
-                if contact.missed_pings <= 1 {
-                    contact.burst_began = now;
-                    contact.rechecks = 0;
-                }
-                contact.missed_pings += misses_per_ping;
-                let to = contact.destination_of_ping(contact.missed_pings);
-                link.send(cx, to, ping, &[]);
-            } else if contact.rechecks > 0 {
-                contact.rechecks -= 1;
-                let to = contact.destination_of_ping(contact.rechecks);
+            } else if let Some(to) = contact.advance_burst(now, misses_per_ping) {
                 link.send(cx, to, ping, &[]);
             }
         }
@@ -213,11 +222,14 @@ impl DeadPorts {
 
         // Probes that failed before a repair of the host can uphold a verdict, but must not begin one.
         link.follow_host(parts.local);
-        let are_probes_current = link.is_cut_off || !link.gateway.awaits_first_result();
-        let lacks_gateway = (link.gateway.is_missing() && are_probes_current)
-            || parts.settings.plants.has(Plant::GatewayIsIgnored);
+        let is_repaired_since_last_probe = link.gateway.awaits_first_result();
+        let are_probes_current = link.is_cut_off || !is_repaired_since_last_probe;
+        let no_next_hop_answers = link.gateway.is_missing();
+        let lacks_gateway =
+            (no_next_hop_answers && are_probes_current) || parts.settings.plants.has(Plant::GatewayIsIgnored);
 
-        if is_outnumbered && !link.is_outnumbered && !link.is_cut_off {
+        let is_newly_outnumbered = is_outnumbered && !link.is_outnumbered;
+        if is_newly_outnumbered && !link.is_cut_off {
             link.recheck_old_losses(now, parts.peers);
         }
         link.is_outnumbered = is_outnumbered;
@@ -243,7 +255,7 @@ impl Contact {
     }
 
     const fn is_in_burst(&self) -> bool {
-        if self.is_lost() { self.rechecks > 0 } else { self.missed_pings > 0 }
+        if self.is_lost() { self.rechecks > 0 } else { self.has_missed_ping() }
     }
 
     /// Whether a reply or a proven heartbeat path has shown that the peer is on this link.
@@ -251,21 +263,41 @@ impl Contact {
         self.replied.is_some() || self.path_checks >= PATH_CHECKS
     }
 
-    /// Counts the checks at which a heartbeat path on this link `works`, which is `None` without such a path.
-    fn record_path_check(&mut self, works: Option<bool>, is_bursting: bool) {
-        self.path_checks = match works {
+    /// Counts the checks at which a heartbeat path on this link works.
+    const fn record_path_check(&mut self, path: HeartbeatPath, is_bursting: bool) {
+        self.path_checks = match path {
             // Checks come faster during a burst, and would prove a new path too early.
-            Some(true) if is_bursting => self.path_checks,
-            Some(true) => self.path_checks.saturating_add(1),
+            HeartbeatPath::Working if is_bursting => self.path_checks,
+            HeartbeatPath::Working => self.path_checks.saturating_add(1),
             // A path that has failed after proving itself still shows that the peer was on this link.
-            Some(false) if self.path_checks >= PATH_CHECKS => PATH_CHECKS,
-            Some(false) | None => 0,
+            HeartbeatPath::Broken if self.path_checks >= PATH_CHECKS => PATH_CHECKS,
+            HeartbeatPath::Broken | HeartbeatPath::Absent => 0,
         };
     }
 
+    /// Counts the next ping of a burst or a recheck, and returns where it has to go. Returns `None` once both are over.
+    ///
+    /// A ping counts as missed as soon as it is sent, until a reply resets the count.
+    fn advance_burst(&mut self, now: Instant, misses_per_ping: u8) -> Option<Destination> {
+        if !self.is_lost() {
+            // A first burst starts with no misses, and a repeated one with one.
+            if self.missed_pings <= 1 {
+                self.burst_began = now;
+                self.rechecks = 0;
+            }
+            self.missed_pings += misses_per_ping;
+            Some(self.destination_of_ping(self.missed_pings))
+        } else if self.rechecks > 0 {
+            self.rechecks -= 1;
+            Some(self.destination_of_ping(self.rechecks))
+        } else {
+            None
+        }
+    }
+
     /// Every fourth ping of a burst is a broadcast, since a switch may drop either kind of frame.
-    const fn destination_of_ping(&self, number: u8) -> Option<[u8; 6]> {
-        if number.is_multiple_of(4) { None } else { self.mac }
+    fn destination_of_ping(&self, number: u8) -> Destination {
+        if number.is_multiple_of(4) { Destination::Broadcast } else { Destination::direct_if_known(self.mac) }
     }
 }
 
@@ -283,9 +315,13 @@ impl Link {
             .map(|(node, _)| *node)
     }
 
-    /// Whether heartbeats to and from a peer pass on this link, or `None` if they have no path here.
-    pub(super) fn heartbeat_path_works(&self, node: IpAddr, peer: &Peer, parts: &Parts<'_>) -> Option<bool> {
-        parts.transport.path_works((node, peer), |own| self.has_address(own, parts.local), parts.settings)
+    pub(super) fn heartbeat_path(&self, node: IpAddr, peer: &Peer, parts: &Parts<'_>) -> HeartbeatPath {
+        let is_on_this_link = |own| self.has_address(own, parts.local);
+        match parts.transport.path_works((node, peer), is_on_this_link, parts.settings) {
+            None => HeartbeatPath::Absent,
+            Some(false) => HeartbeatPath::Broken,
+            Some(true) => HeartbeatPath::Working,
+        }
     }
 
     /// Whether one of the host's own addresses is on this interface.
@@ -299,7 +335,7 @@ impl Link {
             let Some(contact) = self.contacts.get(node) else { return false };
             // Links ping at different times, so a reply from before the other's burst proves nothing.
             let has_replied_since = contact.replied > Some(lost.burst_began);
-            contact.missed_pings == 0 && (contact.path_checks > 0 || has_replied_since)
+            !contact.has_missed_ping() && (contact.path_checks > 0 || has_replied_since)
         })
     }
 
@@ -354,31 +390,27 @@ impl Beacons {
 
         // A node without addresses has no rank to lower, so it checks no link.
         let may_serve = parts.local.configured_count() > 0;
-        let mut links: Vec<&mut Link> =
-            self.links.values_mut().filter(|link| link.is_up && may_serve).collect();
+        let working_links = self.links.values_mut().filter(|link| link.is_up && may_serve);
+        let mut links: Vec<_> = working_links.map(|link| CheckedLink { link, side: ALONE }).collect();
 
         repeat_bursts_for_returned_peers(&mut links);
-        let mut sides = Vec::with_capacity(links.len());
-        for link in &mut links {
-            sides.push(ports.ping_overdue(cx, link, &ping, parts));
+        for checked in &mut links {
+            checked.side = ports.ping_overdue(cx, checked.link, &ping, parts);
         }
         // A heartbeat path may have just ended a loss.
         repeat_bursts_for_returned_peers(&mut links);
 
         ports.is_bursting = links
             .iter()
-            .flat_map(|link| link.contacts.iter())
+            .flat_map(|checked| checked.link.contacts.iter())
             .any(|(node, contact)| contact.is_in_burst() && is_up(parts.peers, *node));
 
-        for (index, &side) in sides.iter().enumerate() {
-            let link = &*links[index];
-            let is_alone = side == 1 && link.lost_peers().next().is_some();
-            // The other interface is needed only to begin a verdict, not to uphold it.
-            let is_isolated =
-                is_alone && (link.is_cut_off || has_better_port(link, &links, &sides, parts.local));
-            ports.judge(now, links[index], side, is_isolated, parts);
+        for index in 0..links.len() {
+            let is_isolated = is_isolated(&links[index], &links, parts.local);
+            let checked = &mut links[index];
+            ports.judge(now, checked.link, checked.side, is_isolated, parts);
         }
-        ports.losses = encode_losses(&links, &sides, parts.peers);
+        ports.losses = encode_losses(&links, parts.peers);
     }
 }
 
@@ -386,15 +418,16 @@ fn is_up(peers: &Peers, node: IpAddr) -> bool {
     peers.get(node).is_some_and(|peer| peer.up)
 }
 
-fn is_running(peer: &Peer, now: Instant) -> bool {
+/// Stricter than `Peer::up`, which stays true until the peer's heartbeats time out.
+fn has_fresh_heartbeat(peer: &Peer, now: Instant) -> bool {
     peer.up && peer.heard.is_some_and(|heard| now.since(heard) < RUNNING_WITHIN)
 }
 
 /// A peer that has just returned on one interface gets another burst on the others, which may only be slower to notice.
-fn repeat_bursts_for_returned_peers(links: &mut [&mut Link]) {
+fn repeat_bursts_for_returned_peers(links: &mut [CheckedLink<'_>]) {
     let mut returned = Vec::new();
-    for link in links.iter_mut() {
-        for (node, contact) in &mut link.contacts {
+    for checked in links.iter_mut() {
+        for (node, contact) in &mut checked.link.contacts {
             if contact.has_returned {
                 contact.has_returned = false;
                 returned.push(*node);
@@ -403,8 +436,8 @@ fn repeat_bursts_for_returned_peers(links: &mut [&mut Link]) {
     }
 
     for node in returned {
-        for link in links.iter_mut().filter(|link| !link.is_cut_off) {
-            if let Some(contact) = link.contacts.get_mut(&node) {
+        for checked in links.iter_mut().filter(|checked| !checked.link.is_cut_off) {
+            if let Some(contact) = checked.link.contacts.get_mut(&node) {
                 // One miss ends the loss, and makes `ping_overdue` begin a burst at once.
                 contact.missed_pings = contact.missed_pings.min(1);
             }
@@ -412,38 +445,31 @@ fn repeat_bursts_for_returned_peers(links: &mut [&mut Link]) {
     }
 }
 
-/// Whether another interface that could carry the addresses of `link` reaches a peer that `link` has lost.
-///
-/// `sides` has the size of this node's side on each of `links`.
-fn has_better_port(link: &Link, links: &[&mut Link], sides: &[u16], local: &LocalAddresses) -> bool {
-    links.iter().zip(sides).any(|(other, &side)| {
-        side > 1 && other.reaches_loss_of(link) && local.are_alternatives(&link.name, &other.name)
-    })
+/// Whether this node is alone on one of its `links`, while another that could carry the same addresses reaches a lost peer.
+fn is_isolated(checked: &CheckedLink<'_>, links: &[CheckedLink<'_>], local: &LocalAddresses) -> bool {
+    let link = &*checked.link;
+    let is_alone = checked.side == ALONE && link.lost_peers().next().is_some();
+    let is_better_port = |other: &CheckedLink<'_>| {
+        other.side > ALONE
+            && other.link.reaches_loss_of(link)
+            && local.are_alternatives(&link.name, &other.link.name)
+    };
+
+    // The other interface is needed only to begin a verdict, not to uphold it.
+    is_alone && (link.is_cut_off || links.iter().any(is_better_port))
 }
 
-/// The value of the field with [`TAG`]. A peer that is lost on several links is reported with the largest of those sides.
-fn encode_losses(links: &[&mut Link], sides: &[u16], peers: &Peers) -> Vec<u8> {
+/// The value of the heartbeats' field. A peer that is lost on several links is reported with the largest of those sides.
+fn encode_losses(links: &[CheckedLink<'_>], peers: &Peers) -> Vec<u8> {
     let mut largest_sides = SortedMap::<u32, u16>::new();
-    for (link, &side) in links.iter().zip(sides) {
-        for peer in link.lost_peers().filter_map(|node| peers.get(node)) {
+    for checked in links {
+        for peer in checked.link.lost_peers().filter_map(|node| peers.get(node)) {
             let largest = largest_sides.entry(peer.member.0).or_default();
-            *largest = side.max(*largest);
+            *largest = checked.side.max(*largest);
         }
     }
 
-    largest_sides
-        .iter()
-        // A side of one outnumbers nobody.
-        .filter(|(_, side)| **side > 1)
-        .take(LOSSES_MAX)
-        .flat_map(|(member, side)| (member | (u32::from(*side) << 16)).to_le_bytes())
-        .collect()
-}
-
-/// The size of the sender's side, if its encoded `losses` name `member`.
-fn side_that_lost(member: Member, losses: &[u8]) -> Option<u16> {
-    let (entries, _) = losses.as_chunks();
-    let entry =
-        entries.iter().map(|bytes| u32::from_le_bytes(*bytes)).find(|entry| entry & 0xffff == member.0)?;
-    Some((entry >> 16) as u16)
+    // A node that is alone outnumbers nobody.
+    let worth_reporting = largest_sides.iter().filter(|(_, side)| **side > ALONE);
+    loss_field::encode(worth_reporting.map(|(number, side)| Loss { node: Member(*number), side: *side }))
 }

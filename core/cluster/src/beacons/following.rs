@@ -1,17 +1,22 @@
 //! Brings the beacons up to date with the rest of the node: the node list, the configuration, the lease and the addresses.
 //!
 //! The node calls [`Beacons::follow`] with each input, before it computes its *offers*, the addresses that it is willing to
-//! serve. To keep that cheap, `Beacons::followed` has a revision of each part, and a step runs only if that has changed.
-//! Setting an entry to `None` makes its step run again.
+//! serve. To keep that cheap, [`Followed`] has a revision of each part, and a step runs only if that has changed.
 //!
-//! The rule to keep: whenever another host may have taken an address unseen, this node must *listen* (in a pair, treat the
+//! The steps inform two rules that keep this node from addresses which another host serves:
+//!
+//! - `partner.rule`, which exists only in a *pair*, a cluster of two voters. This file creates and drops the `partner`.
+//! - `rivals`, for hosts that this node's leases do not bind. It withholds an *open* address from the offers until
+//!   beacons have asked for it, and the time for answers has passed. This file polls it.
+//!
+//! The rule to keep: whenever another host may have taken an address unseen, this node must `listen` (in a pair, treat the
 //! address as the partner's for a while) or make `rivals` wait for answers, before it acquires the address.
 //!
-//! This file creates and drops `Beacons::partner`, the other node of a cluster of two voters. It polls `Beacons::rivals`,
-//! which knows what hosts outside this node's leases hold. Nothing is sent here: `frames_outdated` makes `sending.rs` pack
-//! new frames. A `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
+//! Nothing is sent here: `frames_outdated` makes `sending.rs` pack new frames. A `Plant` is a bug that only tests switch on.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -29,6 +34,46 @@ use crate::addresses::life_cycle::AddressState;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::quorum::Quorum;
+
+/// The other parts of the node, as they were when they were last followed. A revision of `None` makes its step run again.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Followed {
+    /// The revision of the addresses that the fence guards: the configured ones, and removed ones until they have left.
+    config: Option<u64>,
+    /// In a pair, a digest of the addresses and their interfaces.
+    places: Option<u64>,
+    /// The revision of the interfaces' states.
+    links: Option<u64>,
+    /// The interfaces that had a carrier, each with whether it also had no problem. `interfaces.rs` owns this.
+    pub(super) working: BTreeMap<String, bool>,
+    /// How this node's beacons described it.
+    sender: Option<Sender>,
+    /// The incarnation, which changes when this node's lease ends.
+    incarnation: u64,
+    /// A counter of the leases that changes whenever the placement has to be computed again.
+    offers: u64,
+    /// The revision of this node's lists: what it holds, releases and offers.
+    lists: Option<(u64, u64)>,
+    /// The number of this node's last heartbeat. `sending.rs` owns this.
+    pub(super) heartbeat: u64,
+    /// How many conflicts and former partners the status shows. `Beacons::poll_conflicts` owns this.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) warnings: usize,
+}
+
+impl Followed {
+    /// Makes [`Beacons::follow`] read the interfaces and this node's lists again.
+    pub(super) const fn outdate_interfaces_and_lists(&mut self) {
+        self.links = None;
+        self.lists = None;
+    }
+
+    /// Whether [`Beacons::follow`] has yet to read this node's current lists.
+    pub(super) fn are_lists_outdated(&self, leases: &Leases) -> bool {
+        self.lists != Some(leases.lists_revision())
+    }
+}
 
 impl Beacons {
     /// Follows the configuration, the interfaces, the node list and the lease. To be called before offers are computed.
@@ -74,6 +119,7 @@ impl Beacons {
             return;
         }
 
+        // The former partner may go on serving, so what it has blocked stays blocked.
         if let Some(former) = &self.partner {
             former.pass_blocks_on_to(now, &mut self.rivals);
         }
@@ -115,10 +161,11 @@ impl Beacons {
     fn follow_sender(&mut self, now: Instant, own: &Sender, parts: &Parts<'_>) {
         let Some(before) = self.followed.sender.replace(*own) else { return };
 
-        // A majority states no ages.
+        // The frames of a node that needs a majority do not say for how long it has held its addresses.
         self.frames_outdated |= before.needs_majority != own.needs_majority;
 
-        // The first committed list only gives the cluster its identity.
+        // Answers that were given to another cluster do not count. But a node that has only just learned when its cluster
+        // was founded is still in the same one.
         let founded = if before.knows_cluster() { before.founded } else { own.founded };
         if !is_same_cluster(&Sender { founded, ..before }, own) {
             self.rivals.start_over(now);
@@ -147,14 +194,14 @@ impl Beacons {
         if let Some(partner) = &mut self.partner {
             let leases = quorum.leases();
             let lists = leases.lists();
+            // The addresses that this node would lose to a healthy partner, because its weighted checks fail.
             let outweighed = parts.criteria.outweighed(&lists, [own_address, partner.address]);
             partner.rule.follow_weights(&outweighed);
-            partner.rule.follow(
-                now,
-                &lists,
-                |address| leases.is_admitted(address),
-                |address| parts.addresses.state(address, quorum) == AddressState::Leaving,
-            );
+
+            // An address is admitted once the pair rule has let this node acquire it.
+            let is_admitted = |address| leases.is_admitted(address);
+            let is_leaving = |address| parts.addresses.state(address, quorum) == AddressState::Leaving;
+            partner.rule.follow(now, &lists, is_admitted, is_leaving);
         }
 
         self.rivals.request_poll();
@@ -171,12 +218,13 @@ impl Beacons {
     ) -> Changed {
         // After a reload the first link may still be opening, and the leader would act on an offer at once. So a link
         // that is opening counts too. A node whose partner is down needs none of that, because it listens first.
-        let listens_first = self
+        let is_partner_down = self
             .partner_address()
             .is_some_and(|address| !parts.peers.get(address).is_some_and(|peer| peer.up));
-        let may_acquire = !listens_first && quorum.leases().lease_end().is_some();
-        let can_ask = !self.links.is_empty() || (may_acquire && self.expects_link());
+        let may_acquire_at_once = !is_partner_down && quorum.leases().lease_end().is_some();
+        let can_ask = !self.links.is_empty() || (may_acquire_at_once && self.expects_link());
 
+        // `Senders` tells the rivals from this cluster's own nodes.
         let senders =
             Senders { own, partner: self.partner.as_ref(), former: &self.former, peers: parts.peers };
         let has_changed = self.rivals.poll(cx, &senders, can_ask, quorum);
@@ -211,8 +259,7 @@ impl Beacons {
             }
         }
 
-        self.followed.links = None;
-        self.followed.lists = None;
+        self.followed.outdate_interfaces_and_lists();
     }
 
     /// A peer's addresses have changed, or this node has got the lease that it needs to trust them.
@@ -220,7 +267,7 @@ impl Beacons {
         self.holders_outdated = true;
     }
 
-    /// Addresses may have become leftovers, which the lists of heartbeats do not show.
+    /// Addresses may have become *leftovers*: still in the kernel, but no longer to be served. The lists do not show that.
     pub(crate) const fn leftovers_changed(&mut self) {
         self.followed.lists = None;
     }

@@ -12,12 +12,12 @@
 //! hide a holder, and [`decode`] accepts every beacon whose header and sections are complete. Anybody on the link can send
 //! a frame, so it also limits the number of addresses.
 //!
-//! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it.
+//! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it. Older releases
+//! skip a section of an unknown kind, so a new mark must not be needed to block an address.
 //!
 //! `mod.rs` builds the header, `marks.rs` calls `pack`, `link.rs` calls `encode`, and `receiving.rs` calls `decode`. The
 //! lists of addresses are encoded as in heartbeats, by `standin_leases::lists`. A *grant* is the longest time for which a
-//! node may serve without renewing its lease. `Duration` and `Instant` count microseconds. A frame states its grant in
-//! those, but ages and clock readings in milliseconds.
+//! node may serve without renewing its lease.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};
@@ -33,8 +33,10 @@ use crate::reachability::gateway_reports;
 
 /// The most addresses in one frame, which bounds the work that it causes.
 const ADDRESSES_MAX: usize = 1_024;
-/// The size of the header (54) and the trailer (17), without echoes.
-const HEADER_BYTES: usize = 54 + 17;
+/// What `encode_header` writes.
+const HEADER_BYTES: usize = 54;
+/// What `encode_trailer` writes, without echoes.
+const TRAILER_BYTES: usize = 17;
 /// The most echoes in one frame.
 pub(super) const ECHOES_MAX: usize = 3;
 /// The size of an [`Echo`].
@@ -42,9 +44,11 @@ const ECHO_BYTES: usize = 12;
 /// The room that each frame leaves for echoes, and for the reports on gateways with their length byte.
 const RESERVED_BYTES: usize = ECHOES_MAX * ECHO_BYTES + 1 + gateway_reports::BYTES_MAX;
 /// The room for sections in one frame.
-const BODY_BYTES_MAX: usize = BEACON_BYTES_MAX - HEADER_BYTES - RESERVED_BYTES;
+const BODY_BYTES_MAX: usize = BEACON_BYTES_MAX - HEADER_BYTES - TRAILER_BYTES - RESERVED_BYTES;
 /// The size of a section without its addresses: the mark, the age and the length of the address list.
 const SECTION_BYTES: usize = 9;
+/// `Duration` and `Instant` count microseconds. A frame states its grant in those, but ages and stamps in milliseconds.
+const MICROS_PER_MILLI: u64 = 1_000;
 
 // The first byte of a section encodes its mark.
 const KIND_HELD: u8 = 1;
@@ -188,9 +192,9 @@ pub(super) struct Sender {
     pub(super) address: IpAddr,
     /// Identifies the node list: nodes with equal names use the same list.
     pub(super) list_name: u64,
-    /// When the cluster was founded, which tells clusters apart; 0 if that is unknown.
+    /// When the cluster was founded, which tells clusters apart, or [`Self::UNKNOWN_FOUNDING`].
     pub(super) founded: u64,
-    /// The term in which the list was made, and its number in that term.
+    /// The leader's term in which the list was made, and the list's number in that term.
     pub(super) version: (u64, u32),
     /// Whether the node is one of a pair.
     pub(super) is_paired: bool,
@@ -200,15 +204,21 @@ pub(super) struct Sender {
     /// Whether the node is in a pair, and has lately received heartbeats or beacons from a partner of its own cluster.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) has_partner: bool,
-    /// Tells the node's daemon from all others, also from that of a cloned host; 0 if the frame has no trailer.
+    /// Tells the node's daemon from all others, also from that of a cloned host. Without a trailer it is
+    /// [`Self::UNKNOWN_DAEMON`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) daemon: u64,
-    /// In a pair, a digest of the two voters; otherwise 0.
+    /// In a pair, a digest of the two voters. Outside a pair, or without a trailer, it is [`Self::UNKNOWN_PAIR`].
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) pair: u32,
 }
 
 impl Sender {
+    // A frame has no way to leave a field out, so these values stand for a missing one.
+    pub(super) const UNKNOWN_FOUNDING: u64 = 0;
+    pub(super) const UNKNOWN_DAEMON: u64 = 0;
+    pub(super) const UNKNOWN_PAIR: u32 = 0;
+
     /// Whether the node can serve without any other, as a single voter or a node of a pair can.
     pub(super) const fn is_quorum_alone(&self) -> bool {
         self.is_paired || !self.needs_majority
@@ -216,10 +226,10 @@ impl Sender {
 
     /// Whether the node knows when its cluster was founded. It learns that when the first node list is committed.
     pub(super) const fn knows_cluster(&self) -> bool {
-        self.founded != 0
+        self.founded != Self::UNKNOWN_FOUNDING
     }
 
-    /// How often the quorum of the node's cluster has been forced.
+    /// How often an operator has forced the quorum of the node's cluster, to go on without its lost voters.
     pub(super) const fn generation(&self) -> u64 {
         let (term, _) = self.version;
         // Forcing the quorum raises the high bits of the term.
@@ -233,7 +243,7 @@ impl Sender {
 
     /// Whether both could be in the same pair. A sender that does not name its pair's voters could be in any.
     pub(super) const fn may_share_pair(&self, other: &Self) -> bool {
-        self.pair == other.pair || self.pair == 0 || other.pair == 0
+        self.pair == other.pair || self.pair == Self::UNKNOWN_PAIR || other.pair == Self::UNKNOWN_PAIR
     }
 }
 
@@ -244,7 +254,7 @@ pub(super) struct Stamp(u32);
 
 impl Stamp {
     pub(super) const fn at(now: Instant) -> Self {
-        Self((now.0 / 1_000) as u32)
+        Self((now.0 / MICROS_PER_MILLI) as u32)
     }
 
     /// How long ago this daemon's own clock had this reading.
@@ -280,12 +290,21 @@ pub(crate) struct Header<'a> {
 }
 
 /// The fields that follow the sections.
-#[derive(Default)]
 struct Trailer {
     daemon: u64,
     pair: u32,
     sent: Stamp,
     echoes: Echoes,
+}
+
+impl Trailer {
+    /// Stands in for the trailer of a frame that ends before it is complete.
+    const MISSING: Self = Self {
+        daemon: Sender::UNKNOWN_DAEMON,
+        pair: Sender::UNKNOWN_PAIR,
+        sent: Stamp(0),
+        echoes: [None; ECHOES_MAX],
+    };
 }
 
 /// The addresses of one frame, by their marks.
@@ -308,15 +327,16 @@ pub(super) fn pack(mut marked: Vec<(Mark<Instant>, IpAddr)>) -> Vec<Sections<Ins
         let mut unpacked = &addresses[..];
         while !unpacked.is_empty() {
             let candidates = &unpacked[..unpacked.len().min(addresses_left)];
-            let (count, bytes) = fitting_addresses(candidates, bytes_left.saturating_sub(SECTION_BYTES));
+            let room = bytes_left.saturating_sub(SECTION_BYTES);
+            let (fitting_count, encoded_bytes) = fitting_addresses(candidates, room);
 
-            if count > 0
+            if fitting_count > 0
                 && let Some(frame) = frames.last_mut()
             {
-                frame.push((mark, unpacked[..count].iter().copied().collect()));
-                unpacked = &unpacked[count..];
-                bytes_left -= SECTION_BYTES + bytes;
-                addresses_left -= count;
+                frame.push((mark, unpacked[..fitting_count].iter().copied().collect()));
+                unpacked = &unpacked[fitting_count..];
+                bytes_left -= SECTION_BYTES + encoded_bytes;
+                addresses_left -= fitting_count;
             } else {
                 // Nothing fits into the last frame, or there is none yet. The next pass fills the new one.
                 frames.push(Vec::new());
@@ -373,7 +393,7 @@ fn encode_header(out: &mut Writer<'_>, header: &Header<'_>, section_count: usize
 
 fn encode_mark(out: &mut Writer<'_>, mark: Mark<Duration>) {
     let (kind, age_field) = match mark {
-        Mark::Held(age) => (KIND_HELD, (age.0 / 1_000).try_into().unwrap_or(u32::MAX)),
+        Mark::Held(age) => (KIND_HELD, (age.0 / MICROS_PER_MILLI).try_into().unwrap_or(u32::MAX)),
         Mark::Wanted => (KIND_WANTED, 0),
         Mark::Asked => (KIND_ASKED, 0),
         Mark::Standby => (KIND_STANDBY, STANDBY_LAST_RESORT),
@@ -416,7 +436,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<(Header<'_>, Sections<Duration>)> {
     let sections = decode_sections(&mut reader, section_count)?;
 
     // Release 0.4.0 sends no trailer. Such a sender may serve its addresses, so its marks count all the same.
-    let trailer = decode_trailer(&mut reader).unwrap_or_default();
+    let trailer = decode_trailer(&mut reader).unwrap_or(Trailer::MISSING);
     let gateways = reader.u8().and_then(|length| reader.bytes(length.into())).unwrap_or_default();
 
     let sender = Sender {
@@ -547,7 +567,7 @@ mod tests {
 
     #[test]
     fn the_size_constants_match_the_encoding() {
-        assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES + ECHO_BYTES);
+        assert_eq!(encode(NOW, &HEADER, &[]).len(), HEADER_BYTES + TRAILER_BYTES + ECHO_BYTES);
     }
 
     #[test]

@@ -1,4 +1,6 @@
 //! Sorts addresses into groups, each of which moves between nodes as a whole.
+//!
+//! This file has no state. The rules of a pair use it whenever the configuration changes.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -21,7 +23,8 @@ impl<'a> GroupKey<'a> {
     }
 }
 
-/// The addresses that the fence guards, by group. One that a reload has removed is a group of its own.
+/// The addresses that this host may have, by group: the configured ones, and those that a reload has removed until they
+/// have left. Each of the latter is a group of its own.
 pub(super) fn guarded_groups(local: &LocalAddresses) -> Vec<Vec<IpAddr>> {
     let mut groups: BTreeMap<GroupKey<'_>, Vec<IpAddr>> = BTreeMap::new();
     for address in local.guarded() {

@@ -2,6 +2,8 @@
 //!
 //! This file owns these fields of `Beacons`: `requested` (the interfaces that the host was asked to open), the keys of
 //! `links` (those that it has opened), `failures` (why it could not open the others), and `followed.working`.
+//! `Beacons::follow` calls it when the configuration or an interface has changed, and the node passes the host's answer
+//! to `opened`.
 //!
 //! The rule to keep: this node has missed the beacons on an interface that is new or works again. So before it acquires an
 //! address there, it *listens*, which in a pair treats the address as the partner's for a while, and it waits for the answers
@@ -13,11 +15,37 @@ use alloc::vec::Vec;
 
 use standin_base::time::Instant;
 
+use super::following::Followed;
 use super::link::Link;
 use super::{Beacons, Parts, update, witnesses};
 use crate::api::host::Job;
 use crate::changes::Changed;
 use crate::context::Context;
+
+/// How well an interface works, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Condition {
+    NoCarrier,
+    /// It has a carrier, but the status shows a problem with it.
+    HasProblem,
+    Sound,
+}
+
+/// Looks an interface up in a map of those that have a carrier, whose values say whether they also have no problem.
+fn condition(working: &BTreeMap<String, bool>, interface: &str) -> Condition {
+    match working.get(interface) {
+        None => Condition::NoCarrier,
+        Some(false) => Condition::HasProblem,
+        Some(true) => Condition::Sound,
+    }
+}
+
+impl Followed {
+    /// Whether an interface had a carrier and no problem.
+    pub(super) fn is_interface_sound(&self, interface: &str) -> bool {
+        condition(&self.working, interface) == Condition::Sound
+    }
+}
 
 impl Beacons {
     /// Asks the host to open the interfaces that need beacons, if they have changed.
@@ -26,7 +54,8 @@ impl Beacons {
         let mut names = BTreeSet::new();
         if config.beacons {
             names.extend(parts.local.interfaces().into_iter().map(|interface| interface.name));
-            // A witness has no virtual IP whose interface it could use.
+            // A node that only votes serves on no interface. It uses those that the file names for the virtual IPs, and
+            // those that have its own node addresses.
             if config.only_votes(parts.settings.endpoint.ip()) {
                 names.extend(config.addresses.iter().flat_map(|address| &address.interfaces).cloned());
                 names.extend(witnesses::node_interfaces(parts).map(String::from));
@@ -50,19 +79,19 @@ impl Beacons {
             link.follow_carrier(working.contains_key(name));
         }
 
-        // The order is: no carrier (`None`), a problem (`Some(false)`), no problem (`Some(true)`).
         let before = &self.followed.working;
         let recovered: Vec<&String> =
-            working.keys().filter(|name| working.get(*name) > before.get(*name)).collect();
+            working.keys().filter(|name| condition(&working, name) > condition(before, name)).collect();
         if !recovered.is_empty() {
             self.interfaces_recovered(now, &recovered, parts);
         }
 
         if let Some(partner) = &mut self.partner {
-            partner.rule.follow_carriers(|address| {
+            let has_no_carrier = |address| {
                 let Some(config) = parts.local.configured(address) else { return false };
                 !config.interfaces.iter().any(|name| working.contains_key(name))
-            });
+            };
+            partner.rule.follow_carriers(has_no_carrier);
         }
         self.followed.working = working;
     }
@@ -77,7 +106,7 @@ impl Beacons {
 
         for link in self.links.values_mut() {
             if recovered.contains(&&link.name) {
-                link.problem_ended();
+                link.reopen_probation_if_route_in_doubt();
             }
         }
     }
@@ -87,7 +116,7 @@ impl Beacons {
         self.failures.len() < self.requested.len()
     }
 
-    /// The host reports on which interfaces it sends and receives beacons.
+    /// Takes in the host's answer to `Job::OpenBeacons`: for each interface, success or the reason for the failure.
     pub(crate) fn opened(&mut self, mut results: BTreeMap<String, Result<(), String>>) -> Changed {
         // The report may answer an earlier request.
         results.retain(|name, _| self.requested.contains(name));
@@ -104,8 +133,8 @@ impl Beacons {
             }
         }
 
-        self.followed.links = None;
-        self.followed.lists = None;
+        // A new link has yet to learn of its carrier, and to get its frames.
+        self.followed.outdate_interfaces_and_lists();
         Changed::STATUS
     }
 }

@@ -10,10 +10,7 @@
 //! A *pair* is a cluster of two voters, each the other's *partner*. `node/promoting.rs` begins and polls the waits, and holds
 //! the hook back. `node/reconciling.rs` reports released addresses, and `node/inputs.rs` the end of listening.
 //!
-//! This file sends no probes: `probing.rs` does, and leaves the results in each link's `gateway` (`reachability/gateway.rs`).
-//! There `is_silent` means that more than one probe in a row has failed, and `suggests_isolation` adds that the gateway is
-//! not one that only an address's `routes` name. `MEETS_WITHIN` is the time in which a host whose port works again hears its
-//! partner.
+//! This file owns `Beacons::isolation`. It sends no probes, and only reads their results from each link's `gateway`.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -81,8 +78,7 @@ impl Beacons {
 
         // A partner that cannot serve the group cannot be the primary of its service either.
         let members = members_of_group(config, parts);
-        let excludes_partner =
-            members.iter().any(|member| !member.nodes.is_empty() && !member.nodes.contains(&partner));
+        let excludes_partner = members.iter().any(|member| !allows_node(member, partner));
         if excludes_partner || parts.settings.config.witnesses.contains(&partner) {
             return;
         }
@@ -108,7 +104,8 @@ impl Beacons {
         self.isolation.waits.iter().any(|wait| wait.addresses.contains(&address))
     }
 
-    /// Whether the gateways on all links of an address are silent.
+    /// Whether more than one probe in a row has failed on each link of an address. A gateway that only the address's `routes`
+    /// name does not count.
     pub(crate) fn seems_isolated(&self, config: &AddressConfig) -> bool {
         !config.interfaces.is_empty()
             && config
@@ -123,7 +120,7 @@ impl Beacons {
 
         let Some(interface) = heard_on else { return };
         for wait in self.isolation.waits.iter_mut().filter(|wait| wait.interfaces.contains(interface)) {
-            wait.ends.get_or_insert(now + MEETS_WITHIN);
+            wait.end_after_meeting(now);
         }
     }
 
@@ -136,7 +133,7 @@ impl Beacons {
     #[inline(never)]
     fn follow_waits(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) -> bool {
         let now = cx.now;
-        let partner_heard = self.partner_heard(parts);
+        let partner_heard = self.partner_last_heard(parts);
         // A probe from about the time when the partner was last heard may have been answered before the port died.
         let probes_count_from = match partner_heard {
             Some(heard) => heard + parts.pace.timing().heartbeat.times(2),
@@ -150,7 +147,7 @@ impl Beacons {
                 // The configuration has `beacons = false`, or the pair has ended, so there is nothing to wait for.
                 wait.ends = Some(now);
             } else if partner_heard > Some(wait.began) {
-                wait.ends.get_or_insert(now + MEETS_WITHIN);
+                wait.end_after_meeting(now);
             } else {
                 links.retain(|link| link.is_up);
                 wait.follow_gateways(cx, links, probes_count_from);
@@ -162,13 +159,14 @@ impl Beacons {
         let has_wait_ended = self.isolation.waits.len() < waits_before;
 
         // This comes last, so that the host does not listen for waits that have just ended.
-        self.isolation.listen(cx, parts);
+        self.isolation.listen_for_neighbours(cx, parts);
         has_wait_ended
     }
 
     /// Whether the partner was heard within the shorter of the two nodes' leases.
     ///
-    /// That is so after a takeover by consent or after a death notice. Before any other, the partner was silent for a whole grant.
+    /// That is so if the partner has agreed to the takeover, or has reported the death of its daemon. Before any other
+    /// takeover, it was silent for longer than that.
     fn has_just_heard_partner(&self, now: Instant, parts: &Parts<'_>) -> bool {
         let mut lease = parts.pace.timing().lease;
         if let Some(peer) = self.partner_address().and_then(|partner| parts.peers.get(partner))
@@ -177,11 +175,11 @@ impl Beacons {
             // `requested` is the length of the grant that the partner's heartbeats ask for.
             lease = lease.min(peer.requested);
         }
-        self.partner_heard(parts).is_some_and(|heard| now.since(heard) < lease)
+        self.partner_last_heard(parts).is_some_and(|heard| now.since(heard) < lease)
     }
 
     /// When the last heartbeat, death notice or beacon of the partner arrived.
-    fn partner_heard(&self, parts: &Parts<'_>) -> Option<Instant> {
+    fn partner_last_heard(&self, parts: &Parts<'_>) -> Option<Instant> {
         let partner = self.partner_address()?;
         let peer = parts.peers.get(partner)?;
         let last_beacon = self.links.values().filter_map(|link| link.contacts.get(&partner)?.heard).max();
@@ -202,7 +200,7 @@ impl Isolation {
     }
 
     /// Has the host listen for neighbours on the interfaces of all waits whose end is not known yet.
-    fn listen(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
+    fn listen_for_neighbours(&mut self, cx: &mut Context<'_>, parts: &Parts<'_>) {
         let open = self.waits.iter().filter(|wait| wait.ends.is_none());
         let interfaces: BTreeSet<&String> = open.flat_map(|wait| &wait.interfaces).collect();
         if self.is_listening || interfaces.is_empty() {
@@ -225,6 +223,11 @@ impl Isolation {
 }
 
 impl Wait {
+    /// Somebody has been heard, so the port works. The wait ends once the partner, if it runs, must have been heard too.
+    fn end_after_meeting(&mut self, now: Instant) {
+        self.ends.get_or_insert(now + MEETS_WITHIN);
+    }
+
     /// Follows the probes on this wait's working `links`. An answer counts only if its probe was sent at `since` or later.
     fn follow_gateways(&mut self, cx: &mut Context<'_>, links: Vec<&mut Link>, since: Instant) {
         let mut has_gateway = false;
@@ -240,7 +243,8 @@ impl Wait {
                 Answer::Outdated => link.gateway.outdate(since),
                 Answer::Silent => {
                     self.was_silent = true;
-                    is_unreachable |= link.gateway.is_silent();
+                    let has_failed_repeatedly = link.gateway.is_silent();
+                    is_unreachable |= has_failed_repeatedly;
                 }
                 Answer::Pending | Answer::NotAsked => {}
             }
@@ -258,6 +262,11 @@ impl Wait {
             cx.notice(Notice::PromotionWaits { addresses: self.addresses.iter().copied().collect() });
         }
     }
+}
+
+/// Whether an address's `nodes` allow a node to serve it. An empty list allows all.
+fn allows_node(config: &AddressConfig, node: IpAddr) -> bool {
+    config.nodes.is_empty() || config.nodes.contains(&node)
 }
 
 /// An address and the other members of its group, as this host serves them.

@@ -9,9 +9,8 @@
 //! [required](Occasion::is_required) round at once, whatever the limits on other rounds.
 //!
 //! `Beacons` owns the links. `marks.rs` gives them their frames, and `sending.rs` polls them last with each input.
-//! `receiving.rs` calls `hear_member` and `record_rival_mac`, and sets `is_urgent` when a beacon needs an answer. Other
-//! files add methods to `Link`, and keep their state in it: `dead_ports.rs` the missed pings and its verdicts, `probing.rs`
-//! and `missed_peers.rs` the gateway's, and `probation.rs`.
+//! `receiving.rs` passes beacons in, and sets `is_urgent` when one needs an answer. `Link` also stores the state of rules that
+//! work link by link. Of that state, this file only resets what a reply or a change of the carrier has disproved.
 //!
 //! A *pair* is a cluster of two voters, each the other's *partner*. A *grant* is the longest time for which a node may serve
 //! without renewing its lease. A *rival* is a host that this node's leases do not bind. A `Plant` is a bug that a test
@@ -52,11 +51,28 @@ const STALL: Duration = Duration::from_millis(200);
 /// The time allowed for reading the frames that have queued up during a stall.
 const BACKLOG_TIME: Duration = Duration::from_millis(100);
 
+/// A hardware address.
+type Mac = [u8; 6];
+
+/// Where a frame goes.
+#[derive(Clone, Copy)]
+pub(super) enum Destination {
+    Broadcast,
+    Direct(Mac),
+}
+
+impl Destination {
+    /// One host, or everybody if its hardware address is unknown.
+    pub(super) fn direct_if_known(mac: Option<Mac>) -> Self {
+        mac.map_or(Self::Broadcast, Self::Direct)
+    }
+}
+
 /// A hardware address, and when a beacon last came from it.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct HeardMac {
-    mac: [u8; 6],
+    mac: Mac,
     heard: Instant,
 }
 
@@ -71,7 +87,7 @@ impl HeardMac {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Contact {
     /// The hardware address from which its last beacon came.
-    pub(super) mac: Option<[u8; 6]>,
+    pub(super) mac: Option<Mac>,
     /// The hardware address that it used before `mac`: a host may have two interfaces on the link.
     #[cfg_attr(feature = "serde", serde(default))]
     other_mac: Option<HeardMac>,
@@ -91,7 +107,8 @@ pub(super) struct Contact {
     replies: u8,
     /// How often a heartbeat path to it was found working on this link.
     pub(super) path_checks: u8,
-    /// How many pings in a row it has not answered. See [`dead_ports`](super::dead_ports) for this and the next fields.
+    /// How many pings in a row it has not answered. [`dead_ports`](super::dead_ports) sends such a node a *burst* of pings,
+    /// and counts it as *lost* if it answers none. That file owns this field, `path_checks` and the following ones.
     #[cfg_attr(feature = "serde", serde(alias = "misses"))]
     pub(super) missed_pings: u8,
     /// When the last burst of pings to it began.
@@ -118,7 +135,7 @@ impl Contact {
     /// Whether beacons have lately passed in both directions.
     pub(super) fn is_two_way(&self, now: Instant) -> bool {
         let is_confirmed = self.confirmed.is_some_and(|confirmed| now.since(confirmed) < REPLY_VALIDITY);
-        self.has_replied(now) && is_confirmed
+        self.has_valid_reply(now) && is_confirmed
     }
 
     /// Whether its last beacon is recent, and arrived after `since`.
@@ -126,12 +143,17 @@ impl Contact {
         self.heard.is_some_and(|heard| heard > since && now.since(heard) < REPLY_VALIDITY)
     }
 
+    /// Whether it has left a ping unanswered since it was last reached.
+    pub(super) const fn has_missed_ping(&self) -> bool {
+        self.missed_pings > 0
+    }
+
     /// Whether its last reply is younger than `age`.
     pub(super) fn has_replied_within(&self, now: Instant, age: Duration) -> bool {
         self.replied.is_some_and(|replied| now.since(replied) < age)
     }
 
-    fn has_replied(&self, now: Instant) -> bool {
+    fn has_valid_reply(&self, now: Instant) -> bool {
         self.has_replied_within(now, REPLY_VALIDITY)
     }
 
@@ -141,11 +163,11 @@ impl Contact {
 
     /// Whether its beacons arrive but its replies do not, so that the link may pass only broadcasts.
     fn may_need_broadcasts(&self, now: Instant) -> bool {
-        self.is_heard_within(now, self.grant) && !self.has_replied(now)
+        self.is_heard_within(now, self.grant) && !self.has_valid_reply(now)
     }
 
     /// Records a beacon of any kind that has come from `mac`.
-    fn record_beacon(&mut self, now: Instant, mac: Option<[u8; 6]>, header: &Header<'_>) {
+    fn record_beacon(&mut self, now: Instant, mac: Option<Mac>, header: &Header<'_>) {
         if self.mac != mac {
             self.other_mac = self.mac.zip(self.heard).map(|(mac, heard)| HeardMac { mac, heard });
         }
@@ -161,7 +183,7 @@ impl Contact {
 
     /// Records a reply to a ping. It `is_late` if a stall of either node may have delayed it.
     fn record_reply(&mut self, now: Instant, is_late: bool) {
-        if self.missed_pings > 0 || self.replied.is_none() {
+        if self.has_missed_ping() || self.replied.is_none() {
             self.has_returned = true;
         }
         self.replied = Some(now);
@@ -192,10 +214,11 @@ pub(super) struct Link {
     #[cfg_attr(feature = "serde", serde(default))]
     backlog_ends: Instant,
     /// When the last regular broadcast was sent, which is also a ping.
+    /// `None` makes one due at once.
     pub(super) pinged: Option<Instant>,
     /// A round is to be broadcast as soon as the spacing allows.
     pub(super) is_urgent: bool,
-    /// A node that this one has lost here reports a larger side. See [`dead_ports`](super::dead_ports).
+    /// A node that this one has lost here reaches more nodes than this one does. See [`dead_ports`](super::dead_ports).
     #[cfg_attr(feature = "serde", serde(default))]
     pub(super) is_outnumbered: bool,
     /// This node is outnumbered or isolated here, and is cut off if no next hop answers either.
@@ -231,9 +254,9 @@ pub(super) struct Occasion<'a> {
     /// The round must leave now: it goes with a heartbeat of a pair, or begins the notice before a takeover.
     pub(super) is_required: bool,
     /// The interval between broadcasts while this node waits for objections.
-    pub(super) every: Option<Duration>,
+    pub(super) repeat_every: Option<Duration>,
     /// The least interval between rounds that are not required.
-    pub(super) spacing: Duration,
+    pub(super) min_spacing: Duration,
     /// The node address of the other node of a pair.
     pub(super) partner: Option<IpAddr>,
     /// Heartbeats pass in both directions between this node and its partner.
@@ -253,8 +276,7 @@ impl Link {
         }
 
         self.is_up = is_up;
-        // This makes a regular broadcast due at once.
-        self.pinged = None;
+        self.make_broadcast_due();
         self.is_suspect = false;
         self.is_cut_off = false;
         self.gateway = Gateway::default();
@@ -266,8 +288,13 @@ impl Link {
         }
     }
 
+    /// Makes the next poll send a regular broadcast.
+    pub(super) const fn make_broadcast_due(&mut self) {
+        self.pinged = None;
+    }
+
     /// Whether this node and its partner still count as hearing each other's beacons at `time`.
-    pub(super) fn is_mutual(&self, time: Instant, partner: IpAddr) -> bool {
+    pub(super) fn hears_partner_both_ways(&self, time: Instant, partner: IpAddr) -> bool {
         self.contacts.get(&partner).is_some_and(|contact| time < contact.mutual_until)
     }
 
@@ -296,7 +323,8 @@ impl Link {
         mut occasion: Occasion<'_>,
     ) -> Instant {
         let now = cx.now;
-        occasion.every = occasion.every.or(self.conflicts.urgent_interval(now));
+        // A conflict with another holder also calls for repeated beacons.
+        occasion.repeat_every = occasion.repeat_every.or(self.conflicts.urgent_interval(now));
         let is_regular = self.is_regular_broadcast_due(now);
         let is_required = occasion.is_required && self.has_round_for_partner(occasion);
 
@@ -314,8 +342,8 @@ impl Link {
         self.next_round(occasion)
     }
 
-    /// Polls a link on which this node only replies, as a witness does. It still has to renew its allowance of replies.
-    pub(super) fn poll_silently(&mut self, now: Instant) {
+    /// Takes the place of [`poll`](Self::poll) on a link that is not up. This node may still reply there, as a witness does.
+    pub(super) fn renew_reply_allowance(&mut self, now: Instant) {
         if self.is_regular_broadcast_due(now) {
             self.begin_period(now);
         }
@@ -332,7 +360,7 @@ impl Link {
 
     /// When the next round is due that is neither regular nor required.
     fn next_round(&self, occasion: Occasion<'_>) -> Instant {
-        let pause = if self.is_urgent { Some(occasion.spacing) } else { occasion.every };
+        let pause = if self.is_urgent { Some(occasion.min_spacing) } else { occasion.repeat_every };
         match pause {
             Some(pause) if !self.frames.is_empty() => {
                 self.sent + pause.max(FRAME_SPACING.times(self.frames.len() as u64))
@@ -363,40 +391,42 @@ impl Link {
         let hears_partner = partner.is_some_and(|partner| partner.is_heard_within(now, header.grant));
         header.flags.set(Flags::HEARS_PARTNER, hears_partner);
 
-        // Switches limit broadcasts, so the rule of a pair relies on the same path as the replies that prove it.
+        // The partner gets its round directly. Switches limit broadcasts, and replies prove only that direct frames pass.
         let only_broadcasts = is_apart && occasion.plants.has(Plant::PairOnlyBroadcasts);
         let partner_mac = if only_broadcasts { None } else { partner.and_then(|partner| partner.mac) };
-        if partner_mac.is_some() && self.has_round_for_partner(occasion) {
+        if let Some(mac) = partner_mac
+            && self.has_round_for_partner(occasion)
+        {
             let direct = with_ping_if(is_regular && hears_partner && is_apart, header);
-            self.send_round(cx, partner_mac, direct);
+            self.send_round(cx, Destination::Direct(mac), direct);
 
             // The partner may have two interfaces on the link, and this node cannot tell which of them still receives.
             if is_apart
                 && let Some(other) = partner.and_then(|partner| partner.other_mac)
                 && other.is_recent(now)
             {
-                self.send_round(cx, Some(other.mac), direct);
+                self.send_round(cx, Destination::Direct(other.mac), direct);
             }
         }
 
-        let is_for_all = is_regular || self.is_urgent || occasion.every.is_some();
+        let is_for_all = is_regular || self.is_urgent || occasion.repeat_every.is_some();
         let direct_may_fail = is_apart && partner.is_some_and(|partner| partner.may_need_broadcasts(now));
         if partner_mac.is_none() || is_for_all || direct_may_fail {
-            self.send_round(cx, None, with_ping_if(is_regular, header));
+            self.send_round(cx, Destination::Broadcast, with_ping_if(is_regular, header));
         }
 
         // A rival gets its own copy, in case a switch drops the broadcast.
         if is_for_all {
             for rival in &self.rivals {
                 if Some(rival.mac) != partner_mac {
-                    self.send_round(cx, Some(rival.mac), header);
+                    self.send_round(cx, Destination::Direct(rival.mac), header);
                 }
             }
         }
     }
 
     /// Sends all frames of a round, or an empty one if there are none.
-    fn send_round(&self, cx: &mut Context<'_>, to: Option<[u8; 6]>, mut header: Header<'_>) {
+    fn send_round(&self, cx: &mut Context<'_>, to: Destination, mut header: Header<'_>) {
         if self.frames.is_empty() {
             self.send(cx, to, &header, &[]);
         }
@@ -407,20 +437,24 @@ impl Link {
         }
     }
 
-    /// Sends one frame `to` a hardware address, or broadcasts it if there is none.
+    /// Sends one frame.
     pub(super) fn send(
         &self,
         cx: &mut Context<'_>,
-        to: Option<[u8; 6]>,
+        to: Destination,
         header: &Header<'_>,
         sections: &[(Mark<Instant>, Addresses)],
     ) {
+        let mac = match to {
+            Destination::Broadcast => None,
+            Destination::Direct(mac) => Some(mac),
+        };
         let payload = encode(cx.now, header, sections);
-        cx.run(Job::SendBeacon(Beacon::new(self.name.clone(), to, payload)));
+        cx.run(Job::SendBeacon(Beacon::new(self.name.clone(), mac, payload)));
     }
 
     /// Notes that a node of another cluster, or a former partner, lists one of this node's addresses.
-    pub(super) fn record_rival_mac(&mut self, now: Instant, mac: [u8; 6]) {
+    pub(super) fn record_rival_mac(&mut self, now: Instant, mac: Mac) {
         self.rivals.retain(|rival| rival.mac != mac);
         if self.rivals.len() < RIVALS_MAX {
             self.rivals.push(HeardMac { mac, heard: now });
@@ -431,7 +465,7 @@ impl Link {
     pub(super) fn hear_member(
         &mut self,
         cx: &mut Context<'_>,
-        mac: Option<[u8; 6]>,
+        mac: Option<Mac>,
         received: &Header<'_>,
         own: Header<'_>,
     ) {
@@ -455,12 +489,12 @@ impl Link {
         if contact.replies < REPLIES_MAX {
             contact.replies += 1;
             // This node pings a node that has just appeared or returned, to learn at once that the link works both ways.
-            let is_newcomer = !contact.has_replied(now) || contact.is_lost();
-            self.send(cx, mac, &with_ping_if(is_newcomer, reply), &[]);
+            let is_newcomer = !contact.has_valid_reply(now) || contact.is_lost();
+            self.send(cx, Destination::direct_if_known(mac), &with_ping_if(is_newcomer, reply), &[]);
         } else if now >= self.reply_to_all_at {
             // The pings that have used up the replies may be forged, and the real node must not go without one.
             self.reply_to_all_at = now + REPLY_TO_ALL_EVERY;
-            self.send(cx, None, &reply, &[]);
+            self.send(cx, Destination::Broadcast, &reply, &[]);
         }
     }
 }

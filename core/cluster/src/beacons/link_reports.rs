@@ -3,10 +3,8 @@
 //! There is one [`LinkReport`] for each interface of a floating address. It says whether the interface seems to lead to the
 //! right network, and which nodes no longer reply to beacons there.
 //!
-//! `node/settle.rs` polls the reports, and `report/own_state.rs` sends them. They are only displayed; the reports that move
-//! addresses are in `probe_reports.rs`. The facts about interfaces come from `LocalAddresses`. Those about replies come from
-//! each link's `contacts` (`link.rs`), and a node is *lost* once a whole burst of pings has gone unanswered
-//! (`dead_ports.rs`).
+//! The node polls the reports with each input, and sends them as a part of its state. They are only displayed, so a change
+//! here moves no address. A node is *lost* on a link once it has left a whole burst of pings unanswered there.
 
 use alloc::vec::Vec;
 
@@ -50,6 +48,7 @@ impl Beacons {
 
         let has_changed = reports != self.reports.all;
         self.reports = LinkReports { all: reports, due: now + UPDATE_EVERY };
+        // This has the node send its state to the peers again.
         Changed::STATE.when(has_changed)
     }
 
@@ -65,7 +64,8 @@ impl Beacons {
         let mut lost = Vec::new();
         if let Some(link) = self.links.get(&interface.name) {
             // The host's addresses suggest the wrong network, but replies can show that it is the right link after all.
-            if in_network == Some(false) {
+            let seems_miswired = in_network == Some(false);
+            if seems_miswired {
                 let replying = link.contacts.iter().filter(|(_, contact)| contact.replied.is_some());
                 reached = replying.map(|(node, _)| *node).collect();
             }

@@ -4,8 +4,8 @@
 //! marks come from the [pair rule](super::pair_rule), and otherwise from the addresses' states. `rivals` adds the addresses
 //! to ask for. A held mark states an *age*, by which two holders of one address decide which of them yields.
 //!
-//! This file owns `Beacons::held_since`, from which the ages count. It reads the leases' `Lists`: `holds` (assigned),
-//! `coming` (assigned, but not served yet) and `leaving` (being removed).
+//! `Beacons::send` calls `pack_frames` when the marks may have changed. This file owns `Beacons::held_since`, from which the
+//! ages count. The rule to keep: all addresses of a group state one age, or two holders could each yield a part of it.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -18,13 +18,16 @@ use standin_leases::Mode;
 use super::frame::{self, Mark};
 use super::{Beacons, Parts};
 use crate::addresses::life_cycle::AddressState;
+use crate::addresses::local::LocalAddresses;
 use crate::quorum::Quorum;
+
+type MarkedAddress = (Mark<Instant>, IpAddr);
 
 impl Beacons {
     /// Gives each link the frames with this node's current marks.
     #[inline(never)]
     pub(super) fn pack_frames(&mut self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) {
-        // In a pair the rule gives each group one age, and a majority states none.
+        // Only a single voter has to do this: in a pair the rule gives each group one age, and a majority states none.
         if quorum.mode() == Mode::Single {
             self.align_group_ages();
         }
@@ -32,34 +35,47 @@ impl Beacons {
             return;
         }
 
+        let mut marks = self.own_marks(now, parts, quorum);
+        self.held_since =
+            marks.iter().filter_map(|&(mark, address)| Some((address, age_origin(mark)?))).collect();
+        marks.extend(self.rivals.asked().map(|address| (Mark::Asked, address)));
+        self.distribute_marks(marks, parts.local);
+    }
+
+    /// The marks of the addresses that this node holds, wants or stands by for.
+    fn own_marks(&self, now: Instant, parts: &Parts<'_>, quorum: &Quorum) -> Vec<MarkedAddress> {
         let lists = quorum.leases().lists();
         let mut marks: Vec<_> = if let Some(partner) = &self.partner {
             partner.rule.marks().collect()
         } else {
-            let listed = lists.holds.iter().chain(&lists.leaving);
-            listed
+            let assigned_or_leaving = lists.holds.iter().chain(&lists.leaving);
+            assigned_or_leaving
                 .filter_map(|&address| Some((self.unpaired_mark(now, address, parts, quorum)?, address)))
                 .collect()
         };
 
-        // An address that is not served yet blocks like any other, but has no age, and so counts as no move.
+        // An address that is assigned but not served yet blocks like any other, but has no age, and so counts as no move.
+        let not_served_yet = &lists.coming;
         for (mark, address) in &mut marks {
-            if age_origin(*mark).is_some() && lists.coming.contains(address) {
+            if age_origin(*mark).is_some() && not_served_yet.contains(address) {
                 *mark = Mark::HELD_WITHOUT_AGE;
             }
         }
-        self.held_since =
-            marks.iter().filter_map(|&(mark, address)| Some((address, age_origin(mark)?))).collect();
-        marks.extend(self.rivals.asked().map(|address| (Mark::Asked, address)));
+        marks
+    }
 
+    /// Replaces each link's frames by those with the marks of its addresses.
+    fn distribute_marks(&mut self, marks: Vec<MarkedAddress>, local: &LocalAddresses) {
+        let all_interfaces = &self.requested;
         let mut by_link: BTreeMap<&String, Vec<_>> = BTreeMap::new();
         for (mark, address) in marks {
             // An address that a reload has removed may have been on any link.
-            let names = parts.local.configured(address).map_or(&self.requested, |config| &config.interfaces);
+            let names = local.configured(address).map_or(all_interfaces, |config| &config.interfaces);
             for name in names {
                 by_link.entry(name).or_default().push((mark, address));
             }
         }
+
         for (name, link) in &mut self.links {
             link.set_frames(frame::pack(by_link.remove(name).unwrap_or_default()));
         }
@@ -86,6 +102,7 @@ impl Beacons {
         quorum: &Quorum,
     ) -> Option<Mark<Instant>> {
         match parts.addresses.state(address, quorum) {
+            // This node serves the address.
             AddressState::Open => Some(match quorum.mode() {
                 // A majority wins or stays whatever the ages.
                 Mode::Majority => Mark::HELD_WITHOUT_AGE,
@@ -107,5 +124,5 @@ impl Beacons {
 /// The time from which a mark's age counts, if it is held with an age.
 fn age_origin(mark: Mark<Instant>) -> Option<Instant> {
     let Mark::Held(since) = mark else { return None };
-    (since != Instant::NEVER).then_some(since)
+    (mark != Mark::HELD_WITHOUT_AGE).then_some(since)
 }

@@ -4,17 +4,12 @@
 //! alone does not show whose port is at fault. The rule of the [gateway](crate::reachability::gateway) decides that: it counts
 //! against this node if its probes fail while a peer that it misses gets answers.
 //!
-//! `check_gateways` in `probing.rs` builds a `Neighbours` for each check, and passes it each link that has a carrier. It
-//! reads:
+//! `check_gateways` in `probing.rs` builds a `Neighbours` for each check, and passes it each link that has a carrier. This
+//! file keeps no state: its findings go to `Link::gateway`. A peer that is missed by mistake can cost this node its
+//! addresses once the gateway is silent too, so a peer that need not be on the link must not count.
 //!
-//! - `Link::contacts` (`link.rs`): when each peer last replied. `dead_ports.rs` counts its `missed_pings`, calls it *lost*
-//!   after a whole burst of them, and sets `Link::is_suspect` if the losses point at this node's port.
-//! - `DeadPorts::expects_replies_from`: the peer replies to pings, and should be on the link. `may_be_absent`: it need not be.
-//! - `Link::heartbeat_path_works`: whether heartbeats pass on this link; `None` if they have no path here.
-//! - `Link::default_route`: whether the host may have lost a default route that it had, or has to check that.
-//! - `Link::probation`: the link has yet to show that it works.
-//!
-//! A *demotion* is the gateway rule's verdict against this node, and its *voucher* is the peer whose answers have caused it.
+//! A link's `contacts` record what has arrived from each peer. A peer is *lost* once it has missed a whole burst of pings.
+//! `Peer::up` means that its heartbeats arrive, on whatever link.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -24,7 +19,7 @@ use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
 use super::Parts;
-use super::dead_ports::DeadPorts;
+use super::dead_ports::{DeadPorts, HeartbeatPath};
 use super::link::{Contact, Link};
 use crate::reachability::gateway::{Company, Need};
 use crate::transport::peers::Peer;
@@ -58,10 +53,8 @@ impl<'a> Neighbours<'a> {
         links: &SortedMap<String, Link>,
         overdue_partner: Option<IpAddr>,
     ) -> Self {
-        let links_with_misses = links
-            .values()
-            .filter(|link| link.contacts.values().any(|contact| contact.missed_pings > 0))
-            .count();
+        let links_with_misses =
+            links.values().filter(|link| link.contacts.values().any(Contact::has_missed_ping)).count();
         let pings_before_probes =
             if links_with_misses > 1 { PINGS_BEFORE_SHARED_PROBES } else { PINGS_BEFORE_PROBES };
         Self { now, parts, ports, overdue_partner, pings_before_probes }
@@ -79,19 +72,11 @@ impl<'a> Neighbours<'a> {
             .map(|(node, _)| node)
             .collect();
 
-        // A host needs a default route if it has had one, or if it has no own address on the link. A single node
-        // does not care, since nobody could take its addresses over.
-        let has_peers = peers.iter().next().is_some();
-        let is_unnumbered = !local.has_own_address(&link.name);
-        let needs_route = is_unnumbered || link.default_route.may_be_lost();
-        let mut has_lost_route = has_peers && needs_route && link.gateway.lacks_default_route();
-
-        let is_in_doubt = link.is_suspect || link.probation.is_running() || self.is_losing_a_peer(link);
-        // `Answer` asks whether the gateway answers. `Routes` only asks whether the host has a default route, which takes far
-        // fewer probes.
-        let need = if is_in_doubt || has_lost_route || !missed.is_empty() {
+        let mut has_lost_route = self.has_lost_needed_route(link);
+        let need = if has_lost_route || !missed.is_empty() || self.is_port_in_doubt(link) {
             Need::Answer
-        } else if has_peers && (is_unnumbered || link.default_route.needs_probe()) {
+        } else if self.has_to_watch_route(link) {
+            // This only asks whether the host has a default route, which takes far fewer probes than awaiting an answer.
             Need::Routes
         } else {
             Need::None
@@ -106,17 +91,36 @@ impl<'a> Neighbours<'a> {
         link.gateway.company = self.company(link);
         link.gateway.follow(self.now, missed, has_lost_route, need);
 
-        // The last probe left out the gateway in `routes`, which matters now, so the next probe must not wait.
-        if link.gateway.was_spared && link.asks_configured_gateway() {
-            link.gateway.was_spared = false;
-            link.gateway.outdate(self.now);
-        }
+        link.probe_spared_gateway_if_needed(self.now);
 
-        // A demotion can end once the peer that caused it has left the cluster, or replies again.
-        link.gateway.end_demotion_if(|voucher, demoted| {
+        // The rule's verdict against this node rests on the answers that one peer, the voucher, gets from the gateway. It
+        // can end once that peer has left the cluster, or replies again.
+        link.gateway.end_demotion_if(|voucher, demoted_at| {
             peers.get(voucher).is_none()
-                || link.contacts.get(&voucher).is_some_and(|contact| contact.replied > Some(demoted))
+                || link.contacts.get(&voucher).is_some_and(|contact| contact.replied > Some(demoted_at))
         });
+    }
+
+    /// A single node does not care about its routes, since nobody could take its addresses over.
+    fn has_peers(&self) -> bool {
+        self.parts.peers.iter().next().is_some()
+    }
+
+    /// Whether the last probe found no default route, although the host has had one or has no own address on the link.
+    fn has_lost_needed_route(&self, link: &Link) -> bool {
+        let needs_route = !self.parts.local.has_own_address(&link.name) || link.default_route.may_be_lost();
+        self.has_peers() && needs_route && link.gateway.lacks_default_route()
+    }
+
+    /// Whether probes have to look for the default route, even though nothing fails.
+    fn has_to_watch_route(&self, link: &Link) -> bool {
+        self.has_peers()
+            && (!self.parts.local.has_own_address(&link.name) || link.default_route.needs_probe())
+    }
+
+    /// Whether pings point at this node's port, the link has yet to show that it works, or a peer is about to be lost.
+    fn is_port_in_doubt(&self, link: &Link) -> bool {
+        link.is_suspect || link.probation.is_running() || self.is_losing_a_peer(link)
     }
 
     /// Whether beacons or a heartbeat path to a peer fail on a link.
@@ -132,9 +136,10 @@ impl<'a> Neighbours<'a> {
 
     /// The partner is missed on each link that should carry its heartbeats, and where its beacons are overdue too.
     fn misses_overdue_partner(&self, link: &Link, node: IpAddr, peer: &Peer) -> bool {
-        let carries_heartbeats = link.heartbeat_path_works(node, peer, self.parts).is_some();
-        // `is_mutual` gets a later time, so that beacons count as overdue as early as heartbeats do.
-        carries_heartbeats || !link.is_mutual(self.now + lead_time(self.parts), node)
+        let carries_heartbeats = link.heartbeat_path(node, peer, self.parts) != HeartbeatPath::Absent;
+        // Looking ahead makes beacons count as overdue as early as heartbeats do.
+        let soon = self.now + lead_time(self.parts);
+        carries_heartbeats || !link.hears_partner_both_ways(soon, node)
     }
 
     fn misses_running_peer(&self, link: &Link, node: IpAddr, peer: &Peer) -> bool {
@@ -143,15 +148,15 @@ impl<'a> Neighbours<'a> {
         }
 
         let contact = link.contacts.get(&node);
-        let path_works = link.heartbeat_path_works(node, peer, self.parts);
+        let path = link.heartbeat_path(node, peer, self.parts);
         let is_reply_overdue = match contact.and_then(|contact| contact.replied) {
             // While the gateway is silent, the return of the peer's heartbeats does not show that this link works.
             Some(replied) if replied < peer.up_since && link.gateway.is_silent() => true,
             Some(replied) => self.now.since(replied.max(peer.up_since)) > NEXT_REPLY_WITHIN,
             // Where beacons are filtered, heartbeats on the link show as much as a reply.
-            None => self.now.since(peer.up_since) > FIRST_REPLY_WITHIN && path_works != Some(true),
+            None => self.now.since(peer.up_since) > FIRST_REPLY_WITHIN && path != HeartbeatPath::Working,
         };
-        is_reply_overdue || contact.is_some_and(Contact::is_lost) || path_works == Some(false)
+        is_reply_overdue || contact.is_some_and(Contact::is_lost) || path == HeartbeatPath::Broken
     }
 
     /// Such a peer is missed only if it may serve on the link and another node still hears it. Only then could that node
@@ -187,7 +192,7 @@ impl<'a> Neighbours<'a> {
         let has_replies = link
             .contacts
             .values()
-            .any(|contact| contact.missed_pings == 0 && contact.has_replied_within(self.now, REPLY_EVERY));
+            .any(|contact| !contact.has_missed_ping() && contact.has_replied_within(self.now, REPLY_EVERY));
         if has_replies {
             Company::Present
         } else if link.lost_peers().next().is_some() {
@@ -199,7 +204,9 @@ impl<'a> Neighbours<'a> {
     }
 }
 
-/// How long before a pair is apart the partner counts as overdue, so that the first result of a probe is known by the takeover.
+/// How long before a takeover the partner of a pair counts as overdue, so that the first result of a probe is known by then.
+///
+/// The takeover follows a grant without heartbeats, which is the longest time for which a node may serve without a renewal.
 pub(super) fn lead_time(parts: &Parts<'_>) -> Duration {
     Duration(parts.pace.timing().grant().0 / 2)
 }

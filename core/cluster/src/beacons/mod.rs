@@ -17,18 +17,16 @@
 //! 5,000 adjacent addresses a holder sends 5 frames a second, and 60 in a pair. Changes and answers add at most 500 a
 //! second on each link.
 //!
-//! # Terms, and state of other files
+//! # Terms
 //!
-//! - A *pair* is a cluster of two voters, either of which may serve alone. Each is the other's *partner*. They are *apart*
-//!   once heartbeats have failed for a *grant*, the longest time for which a node may serve without renewing its lease.
-//! - The *fence* silences this node's addresses when its lease ends. An *incarnation* ends with the lease.
-//! - `Leases` has the lease and the `Lists` that heartbeats report: `holds` (assigned), `coming` (assigned, but not served
-//!   yet), `leaving` (being removed), and this node's rank for each address, which is its *offer*.
+//! - A *pair* is a cluster of two voters, either of which may serve alone. Each is the other's *partner*.
+//! - A *grant* is the longest time for which a node may serve without renewing its lease. The *fence* silences this node's
+//!   addresses when the lease ends.
+//! - This node's *offers* are its rank for each address: how well it could serve it.
 //! - `Quorum` owns the leases and the node list. `Changed` tells the node what to compute again.
-//! - A `Plant` is a bug that a test switches on. In production `plants.has(..)` is false.
 //!
-//! The callers are in `node/`: `inputs.rs`, `settle.rs`, `receiving.rs` and `sending.rs`. Most submodules add methods to
-//! `Beacons`, and share its private fields.
+//! The callers are in `node/`. Most submodules add methods to `Beacons`, and their headers say which fields they own.
+//! Recordings store the fields by name, so a new one needs `serde(default)`, and a renamed one `serde(alias)`.
 
 mod conflicts;
 mod dead_ports;
@@ -76,6 +74,7 @@ use standin_leases::message::Report;
 use standin_leases::ranks::Rank;
 
 use self::dead_ports::DeadPorts;
+use self::following::Followed;
 use self::former_partners::FormerPartners;
 use self::frame::{Echoes, Flags, Header, Sender, Stamp};
 use self::isolation::Isolation;
@@ -119,32 +118,6 @@ pub(crate) struct Parts<'a> {
     pub(crate) runs_hooks: bool,
 }
 
-/// The state of other parts when it was last followed. `None` makes [`Beacons::follow`] read that part again.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-struct Followed {
-    /// The revision of the guarded addresses.
-    config: Option<u64>,
-    /// A digest of the addresses and their interfaces.
-    places: Option<u64>,
-    /// The revision of the interfaces' states.
-    links: Option<u64>,
-    /// The interfaces that had a carrier, each with whether it also had no problem.
-    working: BTreeMap<String, bool>,
-    /// How this node's beacons described it.
-    sender: Option<Sender>,
-    incarnation: u64,
-    /// `Leases::offers_changed`.
-    offers: u64,
-    /// `Leases::lists_revision`.
-    lists: Option<(u64, u64)>,
-    /// The number of this node's last heartbeat.
-    heartbeat: u64,
-    /// How many conflicts and former partners the status shows.
-    #[cfg_attr(feature = "serde", serde(default))]
-    warnings: usize,
-}
-
 /// This node's beacons, and what those of others have shown.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -170,6 +143,7 @@ pub(crate) struct Beacons {
     /// The promotions that wait because this host may be cut off.
     #[cfg_attr(feature = "serde", serde(default))]
     isolation: Isolation,
+    /// The rest of the node, as it was when the beacons last followed it.
     followed: Followed,
     /// The marks may have changed, so the frames have to be packed again.
     frames_outdated: bool,
@@ -178,7 +152,7 @@ pub(crate) struct Beacons {
     holders_outdated: bool,
     /// When a link or the partner needs the next input.
     due: Instant,
-    /// [`Sender::daemon`].
+    /// The number by which beacons tell this daemon from all others, also from that of a cloned host.
     #[cfg_attr(feature = "serde", serde(default))]
     daemon: u64,
     /// The nodes that may still serve under an earlier node list.
@@ -198,9 +172,9 @@ pub(crate) struct Beacons {
 impl Beacons {
     /// The beacons of the daemon that has started with this incarnation.
     pub(crate) fn new(startup: &Startup, incarnation: u64) -> Self {
+        let daemon = digest(format!("{} {incarnation}", startup.address).as_bytes());
         Self {
-            // On the wire, 0 means that the daemon is unknown.
-            daemon: digest(format!("{} {incarnation}", startup.address).as_bytes()).max(1),
+            daemon: daemon.max(Sender::UNKNOWN_DAEMON + 1),
             track_record: TrackRecord::new(startup),
             ..Self::default()
         }
@@ -209,9 +183,9 @@ impl Beacons {
     /// In a pair, ends the lease if the beacons of its last renewal may have left too late. To be called before each input.
     pub(crate) fn confirm(&mut self, now: Instant, quorum: &mut Quorum) {
         if let Some(partner) = &mut self.partner
-            && let Some(end) = partner.rule.confirm(now)
+            && let Some(fence_closed) = partner.rule.confirm(now)
         {
-            quorum.end_lease(now, end);
+            quorum.end_lease(now, fence_closed);
         }
     }
 
@@ -229,12 +203,14 @@ impl Beacons {
     pub(crate) fn poll_conflicts(&mut self, now: Instant, quorum: &Quorum) -> (Vec<IpAddr>, Changed) {
         let mut warnings = self.former.running_old_list(now).count();
         for link in self.links.values_mut().filter(|link| !link.conflicts.is_empty()) {
-            self.regained.extend(link.conflicts.expire(now, |address| quorum.leases().serves(address)));
+            let regained = link.conflicts.expire(now, |address| quorum.leases().serves(address));
+            self.regained.extend(regained);
             warnings += link.conflicts.contested().count();
         }
 
-        let has_new_warnings = update(&mut self.followed.warnings, warnings);
-        (core::mem::take(&mut self.regained), Changed::STATUS.when(has_new_warnings))
+        let has_count_changed = update(&mut self.followed.warnings, warnings);
+        let to_announce = core::mem::take(&mut self.regained);
+        (to_announce, Changed::STATUS.when(has_count_changed))
     }
 
     /// Whether a host that is not this node's partner holds an address, and this node has to leave it there.
@@ -253,11 +229,11 @@ impl Beacons {
     /// Broadcasts at once: other nodes send their beacons to the MAC address that they have last heard from.
     pub(crate) fn mac_changed(&mut self, interface: &str) {
         if let Some(link) = self.links.get_mut(interface) {
-            link.pinged = None;
+            link.make_broadcast_due();
         }
     }
 
-    /// Takes in a peer's newest heartbeat: its number, its report and its tagged fields.
+    /// Takes in a peer's newest heartbeat: its number, its report on leases, and the tagged fields that follow the report.
     pub(crate) fn heartbeat(
         &mut self,
         now: Instant,
@@ -268,6 +244,8 @@ impl Beacons {
     ) {
         self.ports.heartbeat_received(from, fields, quorum.me());
         self.gateway_fields_received(now, from, fields, parts);
+
+        // A heartbeat shows that its sender uses this node's list, so it no longer serves under an earlier one.
         let was_former_partner = self.former.remove(from);
         self.holders_outdated |= was_former_partner;
 
@@ -292,6 +270,7 @@ impl Beacons {
         if !reports.is_empty() {
             datagram::put_field(fields, gateway_reports::TAG, &reports);
         }
+        // Even an empty field promises replies to pings, so a node without beacons must leave it out.
         if self.expects_link() {
             self.ports.put_field(fields);
         }
@@ -302,7 +281,8 @@ impl Beacons {
 
     /// Takes the addresses that another cluster may serve out of this node's offers.
     pub(crate) fn withhold(&self, lists: &mut Lists) {
-        lists.lower(Rank::None, |_, address| self.rivals.withheld().contains(&address));
+        let withheld = self.rivals.withheld();
+        lists.lower(Rank::None, |_, address| withheld.contains(&address));
     }
 
     /// Whether this node may assign an address to itself without a report of its partner.
@@ -310,7 +290,7 @@ impl Beacons {
         self.partner.as_ref().is_none_or(|partner| partner.rule.may_hold(address))
     }
 
-    /// Whether a pair's other node says that it hears this one, but has yet to show that by an echo.
+    /// Whether a pair's other node says that it hears this one, but has yet to show that by echoing one of its heartbeats.
     /// Meanwhile `placement/assignment.rs` hands over no address by choice.
     pub(crate) fn doubts_partner(&self, now: Instant) -> bool {
         self.partner.as_ref().and_then(|partner| partner.doubted_until).is_some_and(|until| now < until)
@@ -344,6 +324,7 @@ impl Beacons {
         self.partner.as_ref().map(|partner| partner.address)
     }
 
+    /// The intervals of the pair rule. Without a link, a takeover is not announced by beacons first.
     fn times(&self, parts: &Parts<'_>) -> Times {
         let timing = parts.pace.timing();
         if self.links.is_empty() { Times::without_beacons(timing) } else { Times::with_beacons(timing) }
@@ -363,13 +344,13 @@ fn header(
     let sender = Sender {
         address: parts.settings.endpoint.ip(),
         list_name: quorum.list_name(),
-        founded: list.founded().unwrap_or(0),
+        founded: list.founded().unwrap_or(Sender::UNKNOWN_FOUNDING),
         version: (list.version.term.number, list.version.number),
         is_paired: quorum.leases().partner().is_some(),
         needs_majority: quorum.mode() == Mode::Majority,
         has_partner: partner.is_some_and(|partner| partner.is_present(now)),
         daemon,
-        pair: partner.map_or(0, Partner::pair_digest),
+        pair: partner.map_or(Sender::UNKNOWN_PAIR, Partner::pair_digest),
     };
 
     Header {
@@ -377,6 +358,7 @@ fn header(
         grant: parts.pace.timing().grant(),
         flags: partner.map_or(Flags::empty(), |partner| partner.demotions.flags()),
         sent: Stamp::at(now),
+        // A link fills these two in when it sends its round.
         echoes: Echoes::default(),
         gateways: &[],
     }

@@ -6,16 +6,11 @@
 //!
 //! A probation only lowers this node's rank for addresses that a running peer holds, so it delays no failover.
 //!
-//! `Link::follow_carrier`, `problem_ended` and `check_gateways` (`probing.rs`) make a probation `Pending`. `node/settle.rs`
-//! polls it from there to `Until` and `Over`, and `placement/offers.rs` applies it. It reads these fields of `Link`:
+//! Whatever casts doubt on a link sets `Link::probation` to `Pending`. The node then calls `poll_probation` with each input,
+//! which takes it on to `Until` and `Over`, and `withhold_on_probation` when it computes its ranks.
 //!
-//! - `pinged` and `contacts`: when the last regular ping left, and when each peer last replied.
-//! - `gateway`: the last probe. `may_be_silent` means unanswered or not probed yet, `is_undecided` silent with probes still
-//!   to come, and `lacks_default_route` that the probe has found no route.
-//! - `default_route`: `may_be_lost` means that the host has had a default route here, and no probe has found it since a
-//!   change.
-//!
-//! `DeadPorts::expects_replies_from` says whether a peer should reply to pings on a link.
+//! The evidence is in the `Link`. `gateway` has the result of the last probe. `default_route.may_be_lost()` means that the
+//! host has had a default route here, and no probe has found it since a change.
 
 use core::net::IpAddr;
 
@@ -25,7 +20,7 @@ use standin_leases::ranks::Rank;
 
 use super::dead_ports::DeadPorts;
 use super::link::Link;
-use super::{Beacons, Parts};
+use super::{Beacons, Parts, update};
 use crate::addresses::local::LocalAddresses;
 use crate::api::config::AddressConfig;
 use crate::changes::Changed;
@@ -53,8 +48,8 @@ impl Probation {
 }
 
 impl Link {
-    /// Notes that a problem of the interface has ended. If that was a lost address, the default route may have gone with it.
-    pub(crate) fn problem_ended(&mut self) {
+    /// To be called when the interface works again. If it had lost an address, the default route may have gone with that.
+    pub(crate) fn reopen_probation_if_route_in_doubt(&mut self) {
         if self.probation == Probation::Over && self.default_route.may_be_lost() {
             self.probation = Probation::Pending;
         }
@@ -66,16 +61,17 @@ impl Link {
             return Probation::Over;
         }
 
+        let has_probes_to_come = self.gateway.is_undecided();
         match self.probation {
             Probation::Pending if self.has_holding_peer(ports, parts.peers) => Probation::Until(now + LASTS),
-            Probation::Until(end) if now >= end && !self.gateway.is_undecided() => Probation::Over,
+            Probation::Until(end) if now >= end && !has_probes_to_come => Probation::Over,
             Probation::Pending | Probation::Until(_) | Probation::Over => self.probation,
         }
     }
 
     /// Whether something has shown that the port is not dead, or no probe could show that it is.
     fn seems_to_work(&self, parts: &Parts<'_>) -> bool {
-        let has_reply =
+        let has_reply_to_last_ping =
             self.pinged.is_some() && self.contacts.values().any(|contact| contact.replied >= self.pinged);
 
         // Behind a dead port, such a node would hear no peer from which it could take an address.
@@ -85,9 +81,10 @@ impl Link {
 
         // Without an address and a route the host cannot probe, which may itself be due to a dead port.
         let is_unconfigured = self.gateway.lacks_default_route() && !parts.local.has_own_address(&self.name);
-        let may_be_cut_off = self.gateway.may_be_silent() || is_unconfigured;
+        let is_silent_or_unprobed = self.gateway.may_be_silent();
+        let may_be_cut_off = is_silent_or_unprobed || is_unconfigured;
 
-        has_reply || carries_all_heartbeats || !may_be_cut_off
+        has_reply_to_last_ping || carries_all_heartbeats || !may_be_cut_off
     }
 
     /// Whether a running peer that should be on this link holds any address.
@@ -116,9 +113,7 @@ impl Beacons {
         }
 
         // This node must stop withholding what it has acquired meanwhile, or a peer would take that back.
-        let held_revision = parts.local.held_revision();
-        let has_held_changed = held_revision != self.reachability.held_revision;
-        self.reachability.held_revision = held_revision;
+        let has_held_changed = update(&mut self.reachability.held_revision, parts.local.held_revision());
 
         Changed::OFFERS.when(has_begun_or_ended || (has_held_changed && self.is_on_probation()))
     }
@@ -147,7 +142,7 @@ impl Beacons {
         first_usable
     }
 
-    /// Makes this node impaired for what peers hold on the links that are on probation.
+    /// Lowers this node's rank in `lists` to `Impaired`, for what peers hold on the links that are on probation.
     pub(crate) fn withhold_on_probation(&self, lists: &mut Lists, local: &LocalAddresses, peers: &Peers) {
         if self.is_on_probation() {
             lists.lower(Rank::Impaired, |_, address| self.is_withheld_on_probation(address, local, peers));
@@ -156,7 +151,8 @@ impl Beacons {
 
     fn is_withheld_on_probation(&self, address: IpAddr, local: &LocalAddresses, peers: &Peers) -> bool {
         // A probation takes nothing from this node, unless it has to yield the address to its partner anyway.
-        let keeps_address = local.holds(address) && self.partner_keeps(address) != Some(true);
+        let must_yield = self.partner_keeps(address) == Some(true);
+        let keeps_address = local.holds(address) && !must_yield;
         if keeps_address {
             return false;
         }

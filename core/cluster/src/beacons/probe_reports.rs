@@ -4,12 +4,12 @@
 //! no heartbeats. In a larger cluster each node also [relays](crate::reachability::relay) the reports of others, for peers that
 //! cannot hear each other. Hosts may name their interfaces differently, so a report names its link by a [`LinkId`].
 //!
-//! `mod.rs`, `sending.rs` and `receiving.rs` pass reports in and out, and `node/sending.rs` appends the relayed ones. Each
-//! link's `gateway` (`reachability/gateway.rs`) makes this node's report and judges those of peers.
-//! `reachability/gateway_reports.rs` encodes them, as one of the *tagged fields* that follow a heartbeat.
+//! This file has no state, and is called whenever a heartbeat or a beacon is sent or received. Each link's `gateway` makes this
+//! node's report, and judges those of peers. In a heartbeat, reports are among the *tagged fields*, the optional parts at its
+//! end.
 //!
-//! A `Finding` is `Vouches` if the gateway has answered, and `Silent` if it has not. `while_apart` is the finding from the
-//! time when the two nodes of a pair could not hear each other.
+//! A report's `Finding` is `Vouches` if the gateway has answered, and `Silent` if it has not. `while_apart` is the finding from
+//! the time when the two nodes of a *pair*, a cluster of two voters, could not hear each other.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -35,6 +35,8 @@ impl Beacons {
     }
 
     /// Fills the rest of a heartbeat's fields, which begin at `start`, with the reports of other nodes.
+    ///
+    /// It may take all the room that is left, so fields that matter more have to be appended first.
     pub(crate) fn put_relayed(&self, now: Instant, start: usize, fields: &mut Vec<u8>) {
         // A pair has no third node to tell.
         if self.partner.is_none() {
@@ -53,7 +55,7 @@ impl Beacons {
         local: &LocalAddresses,
     ) {
         for report in gateway_reports::decode(bytes) {
-            self.hear_report(now, from, &report, local);
+            self.pass_report_to_links(now, from, &report, local);
         }
         // A report can decide which node of a pair keeps an address that both hold.
         self.inform_pair_rule(local);
@@ -78,16 +80,15 @@ impl Beacons {
 
         for (origin, report) in relay::relayed(fields) {
             // If the origin's own heartbeats arrive, they are newer than what a third node relays.
-            if let Some((node, peer)) = parts.peers.by_member(origin)
-                && !peer.up
-            {
-                self.hear_report(now, node, &report, parts.local);
+            let Some((node, peer)) = parts.peers.by_member(origin) else { continue };
+            if !peer.up {
+                self.pass_report_to_links(now, node, &report, parts.local);
             }
         }
     }
 
     /// Passes a report to the gateway rule of each interface on its link that has a carrier.
-    fn hear_report(&mut self, now: Instant, from: IpAddr, report: &Report, local: &LocalAddresses) {
+    fn pass_report_to_links(&mut self, now: Instant, from: IpAddr, report: &Report, local: &LocalAddresses) {
         for name in interfaces_on(report.link, local) {
             if let Some(link) = self.links.get_mut(name)
                 && link.is_up

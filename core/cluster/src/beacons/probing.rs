@@ -1,4 +1,4 @@
-//! Probes the gateways of all links, and turns the results into verdicts on this host's interfaces.
+//! Probes the gateways of all links.
 //!
 //! A *probe* asks a next hop on one link whether it is there. It has these steps, and only one runs at a time:
 //!
@@ -7,32 +7,24 @@
 //! 2. [`Beacons::ask_gateway`] chooses a next hop from those routes, and has the host ask it.
 //! 3. [`Beacons::gateway_probed`] hands the result to the link's rule of the [gateway](crate::reachability::gateway).
 //!
-//! That rule compares the result with the [reports](super::probe_reports) of peers. A peer *vouches* for the gateway if it gets
-//! answers, and this node *demotes* itself if its own probes fail meanwhile. A *configured* gateway is one that only the
-//! `routes` of a floating address name.
+//! That rule, `Link::gateway`, compares the result with the reports of peers. A peer *vouches* for the gateway if it gets
+//! answers, and this node *demotes* itself if its own probes fail meanwhile. [`verdicts`] says what follows from that.
 //!
-//! A verdict lowers this node's rank, and decides which node of a pair yields if both hold an address. It never permits a node
-//! to acquire one.
+//! The node calls step 1 with each input, and steps 2 and 3 with the host's results. This file owns [`Reachability`]. The
+//! rule to keep: the packets of all links together keep the [`SPACING`], and each probe reaches step 3, or none follows it.
 //!
-//! `node/settle.rs` calls step 1 and reads the verdicts. `node/inputs.rs` calls steps 2 and 3 with the host's results. This
-//! file extends `Link` (`link.rs`), and relies on these of its fields:
-//!
-//! - `gateway`: the results, the peers' reports and the demotion. Its `outdate` makes the next probe due at once.
-//! - `default_route`: whether the host has had a default route here, and may have lost it.
-//! - `is_suspect` and `is_cut_off`, which `dead_ports.rs` sets: pings point at this node's port, and no next hop answers
-//!   either.
-//! - `contacts`: what has arrived from each peer. `probation`: the link has yet to show that it works (`probation.rs`).
-//!
-//! Of the results, `Reached` and `Silent` are reported to peers as findings on the gateway, and `OtherReached` and
-//! `OtherSilent` are not. `NoDefaultRoute` and `Absent` mean that nothing was sent. A `Plant` is a bug that only tests switch
-//! on.
+//! A *configured* gateway is one that only the `routes` of a floating address name. Of the results, `Reached` and `Silent`
+//! are reported to peers as findings on the gateway, and `OtherReached` and `OtherSilent` are not. `NoDefaultRoute` and
+//! `Absent` mean that nothing was sent. `Link::default_route` remembers whether the host has had a default route on the
+//! link, and may have lost it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+mod verdicts;
+
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
-use standin_leases::Plant;
 
 use super::link::Link;
 use super::missed_peers::{Neighbours, lead_time};
@@ -50,7 +42,6 @@ use crate::reachability::default_route::Found;
 use crate::reachability::gateway_choice::{Floating, Question, Role};
 use crate::reachability::gateway_reports::LinkId;
 use crate::reachability::relay::Relay;
-use crate::reachability::verdict::Verdict;
 
 /// A host sends at most five probes a second on all its links: ARP inspection may disable a trunk port at 15.
 const SPACING: Duration = Duration::from_millis(210);
@@ -106,6 +97,12 @@ impl Reachability {
         // The addresses may have changed, so the pair rule has to be given the states again.
         self.pair_states = None;
 
+        self.collect_floating(served);
+        self.name_links(served);
+    }
+
+    /// Notes the addresses and routes that this node may have on each interface.
+    fn collect_floating(&mut self, served: &[&AddressConfig]) {
         self.floating.clear();
         for config in served {
             for name in &config.interfaces {
@@ -114,9 +111,12 @@ impl Reachability {
                 self.floating.entry(name.clone()).or_default().add(config.address, routes);
             }
         }
+    }
 
-        // A link is named after the first address on it. Addresses that any node may serve come first, because a peer
-        // knows its own interface only for the addresses that it may serve.
+    /// Names each link after the first address on it, since hosts may name their interfaces differently.
+    fn name_links(&mut self, served: &[&AddressConfig]) {
+        // Addresses that any node may serve come first, because a peer knows its own interface only for the addresses that
+        // it may serve.
         self.link_ids.clear();
         let unlimited = served.iter().filter(|config| config.nodes.is_empty());
         for config in unlimited.chain(served) {
@@ -140,12 +140,13 @@ impl Reachability {
 
     /// Whether the hooks or units of an address have run, and may not have been undone yet.
     fn have_commands_run(&self, parts: &Parts<'_>) -> bool {
-        self.has_commands && (!parts.local.is_empty() || parts.runs_hooks)
+        let may_have_address = !parts.local.is_empty();
+        self.has_commands && (may_have_address || parts.runs_hooks)
     }
 }
 
 impl Link {
-    /// Follows the changes of this host's addresses and uplinks, which outdate earlier probes.
+    /// Follows the changes of this host's addresses and uplinks, which outdate earlier probes and make the next due.
     pub(super) fn follow_host(&mut self, local: &LocalAddresses) {
         let changed = local.last_own_change(&self.name);
         self.default_route.follow(local.loaded(), changed);
@@ -179,46 +180,36 @@ impl Link {
 
     /// Whether a probe may ask a configured gateway. A host also does so on behalf of a peer, whose port may have died before
     /// this daemon started.
-    pub(super) fn asks_configured_gateway(&self) -> bool {
-        self.depends_on_configured_gateway() || self.gateway.is_asked()
+    fn asks_configured_gateway(&self) -> bool {
+        let is_awaited_by_peer = self.gateway.is_asked();
+        self.depends_on_configured_gateway() || is_awaited_by_peer
+    }
+
+    /// Makes the next probe due at once, if the last one has left out a configured gateway that matters now.
+    pub(super) fn probe_spared_gateway_if_needed(&mut self, now: Instant) {
+        if self.gateway.was_spared && self.asks_configured_gateway() {
+            self.gateway.was_spared = false;
+            self.gateway.outdate(now);
+        }
+    }
+
+    /// Turns the `result` of asking a configured gateway into one that peers are not told of, where it would mislead them.
+    fn reportable_result(&self, result: GatewayProbe) -> GatewayProbe {
+        let misses_a_peer = self.gateway.misses_any();
+        if result == GatewayProbe::Reached && !misses_a_peer {
+            // This host may have no default route itself, so it vouches against a dead port, and not against a lost route.
+            GatewayProbe::OtherReached
+        } else if result == GatewayProbe::Silent && !self.depends_on_configured_gateway() {
+            // This host has only asked on behalf of a peer. A report of silence would have that peer ask in turn, without end.
+            GatewayProbe::OtherSilent
+        } else {
+            result
+        }
     }
 
     /// When this link would like to probe next, if no other link were to.
     fn next_probe(&self) -> Instant {
         self.gateway.probe_at(self.default_route.may_be_lost())
-    }
-
-    /// Why clients cannot reach this host on this link, if they cannot.
-    fn verdict(&self, now: Instant) -> Option<Verdict> {
-        if self.is_cut_off {
-            return Some(Verdict::CutOff);
-        }
-        if !self.gateway.demotes() {
-            return None;
-        }
-
-        let verdict = if self.gateway.lacks_default_route() {
-            // IPv6 is spared only if it still has its route, and nothing suggests that the port is dead.
-            let affects_ipv6 = self.gateway.misses_its_voucher() || self.default_route.has_lost_ipv6_route();
-            if affects_ipv6 { Verdict::LostRoute } else { Verdict::LostIpv4Route }
-        } else if self.hears_voucher(now) {
-            // The port is not dead, whatever stops the probes and the heartbeats.
-            Verdict::Unanswered
-        } else {
-            Verdict::CutOff
-        };
-        Some(verdict)
-    }
-
-    /// Whether beacons still arrive from the peer whose vouching has demoted this node.
-    fn hears_voucher(&self, now: Instant) -> bool {
-        let Some((voucher, failing_since)) = self.gateway.demoted_by() else { return false };
-        self.contacts.get(&voucher).is_some_and(|contact| contact.is_heard_since(now, failing_since))
-    }
-
-    /// What the rule of a pair needs to know of this link.
-    fn pair_state(&self, partner: IpAddr) -> LinkState {
-        LinkState { is_demoted: self.gateway.demotes(), partner_keeps: self.gateway.partner_keeps(partner) }
     }
 }
 
@@ -263,11 +254,12 @@ impl Beacons {
             neighbours.inform_gateway_rule(link);
 
             // The partner is out of reach on a link if its beacons fail there as well as its heartbeats.
-            let is_out_of_reach = overdue_partner
-                .is_some_and(|partner| now >= quorum.leases().apart_at() && !link.is_mutual(now, partner));
-            link.gateway.follow_partner(now, is_out_of_reach, || {
-                self.partner.as_ref().is_some_and(|partner| both_hold_an_address(partner, parts))
+            let is_out_of_reach = overdue_partner.is_some_and(|partner| {
+                now >= quorum.leases().apart_at() && !link.hears_partner_both_ways(now, partner)
             });
+            let is_split =
+                || self.partner.as_ref().is_some_and(|partner| both_hold_an_address(partner, parts));
+            link.gateway.follow_partner(now, is_out_of_reach, is_split);
 
             // This node may be the one that is cut off, so it must prove the link before it takes addresses back.
             let seems_isolated = is_out_of_reach && is_partner_down && link.gateway.suggests_isolation();
@@ -276,21 +268,13 @@ impl Beacons {
             }
         }
 
-        if overdue_partner.is_some() && partner_peer.is_some_and(|peer| !peer.has_stopped()) {
+        let may_partner_serve_unheard =
+            overdue_partner.is_some() && partner_peer.is_some_and(|peer| !peer.has_stopped());
+        if may_partner_serve_unheard {
             self.record_isolated_interfaces(now, parts.local);
         }
         self.begin_next_probe(cx, parts);
         self.inform_pair_rule(parts.local);
-    }
-
-    /// Notes the interfaces that reach nothing, for [`was_isolated`](Self::was_isolated).
-    fn record_isolated_interfaces(&mut self, now: Instant, local: &LocalAddresses) {
-        for interface in local.interfaces() {
-            let link = self.links.get(&interface.name);
-            if !interface.up || link.is_some_and(|link| link.gateway.suggests_isolation()) {
-                self.reachability.isolated.insert(interface.name, now);
-            }
-        }
     }
 
     /// The first step of a probe: has the host list the routes of the link that is due first, or notes when to do that.
@@ -349,12 +333,11 @@ impl Beacons {
 
         let floating = self.reachability.floating.entry(interface.into()).or_default();
         let expects_route = link.default_route.is_expected();
-        let question = floating.choose(routes, link.unanswered_probes, expects_route, |hop| {
-            parts.settings.is_cluster_address(hop)
-        })?;
+        let is_in_cluster = |hop| parts.settings.is_cluster_address(hop);
+        let question = floating.choose(routes, link.unanswered_probes, expects_route, is_in_cluster)?;
 
         if question.role == Role::Configured && !link.asks_configured_gateway() {
-            // `missed_peers.rs` repeats the probe at once if that gateway begins to matter.
+            // `probe_spared_gateway_if_needed` repeats the probe at once if that gateway begins to matter.
             link.gateway.was_spared = true;
             return Err(GatewayProbe::Absent);
         }
@@ -375,6 +358,7 @@ impl Beacons {
         let is_configured = question.is_some_and(|question| question.role == Role::Configured);
 
         reachability.is_probing = false;
+        // The next check chooses the next probe, and need not wait.
         reachability.due = Some(now);
         if matches!(result, GatewayProbe::Absent | GatewayProbe::NoDefaultRoute) {
             // The host has sent no packet, so the next probe need not keep the spacing.
@@ -384,13 +368,8 @@ impl Beacons {
         let Some(link) = self.links.get_mut(interface) else { return };
         link.follow_host(parts.local);
         link.gateway.is_configured = is_configured;
-        if is_configured && result == GatewayProbe::Reached && !link.gateway.misses_any() {
-            // This host may have no default route itself, so it vouches against a dead port, and not against a lost route.
-            result = GatewayProbe::OtherReached;
-        }
-        if is_configured && result == GatewayProbe::Silent && !link.depends_on_configured_gateway() {
-            // This host has only asked on behalf of a peer. A report of silence would have that peer ask in turn, without end.
-            result = GatewayProbe::OtherSilent;
+        if is_configured {
+            result = link.reportable_result(result);
         }
 
         if matches!(result, GatewayProbe::Silent | GatewayProbe::OtherSilent) {
@@ -431,66 +410,6 @@ impl Beacons {
             link.default_route.doubt();
             link.gateway.outdate(now);
         }
-    }
-
-    /// Tells the rule of a pair what the gateways have shown, if that has changed.
-    pub(super) fn inform_pair_rule(&mut self, local: &LocalAddresses) {
-        let Some(partner) = &mut self.partner else { return };
-
-        let mut states = BTreeMap::new();
-        for link in self.links.values() {
-            let state = link.pair_state(partner.address);
-            if state != LinkState::default() {
-                states.insert(link.name.clone(), state);
-            }
-        }
-        if self.reachability.pair_states.as_ref() == Some(&states) {
-            return;
-        }
-
-        // An address takes the state of its first interface on which the gateway has shown something.
-        partner.rule.follow_links(|address| {
-            let Some(config) = local.configured(address) else { return LinkState::default() };
-            config.interfaces.iter().find_map(|name| states.get(name).copied()).unwrap_or_default()
-        });
-        self.reachability.pair_states = Some(states);
-    }
-
-    /// Whether the partner keeps an address that both nodes of a pair hold, or `None` if the gateway has not decided that.
-    pub(crate) fn partner_keeps(&self, address: IpAddr) -> Option<bool> {
-        self.partner.as_ref()?.rule.partner_keeps(address)
-    }
-
-    /// The interfaces that clients cannot reach, and why.
-    pub(crate) fn verdicts(&self, now: Instant, parts: &Parts<'_>) -> BTreeMap<String, Verdict> {
-        let mut verdicts = BTreeMap::new();
-        if parts.settings.plants.has(Plant::DeadPortIsKept) {
-            return verdicts;
-        }
-
-        for link in self.links.values() {
-            if let Some(verdict) = link.verdict(now) {
-                verdicts.insert(link.name.clone(), verdict);
-            }
-        }
-        verdicts
-    }
-
-    /// The interfaces on which announcements have to wait, because they could draw clients away from the partner.
-    pub(crate) fn muted(&self) -> BTreeSet<String> {
-        let Some(partner) = self.partner_address() else { return BTreeSet::new() };
-        self.links
-            .values()
-            .filter(|link| link.gateway.is_muted() || link.gateway.partner_keeps(partner) == Some(true))
-            .map(|link| link.name.clone())
-            .collect()
-    }
-
-    /// Whether the partner may have served an address at some time after `since`, without this node being able to tell.
-    pub(crate) fn was_isolated(&self, config: &AddressConfig, since: Instant) -> bool {
-        let isolated = &self.reachability.isolated;
-        !config.interfaces.is_empty()
-            && config.interfaces.iter().all(|name| isolated.get(name).is_some_and(|last| *last >= since))
     }
 }
 

@@ -26,36 +26,42 @@ impl Beacons {
         let times = self.times(parts);
 
         // The last heartbeat of this input may have reported other lists than those that were followed.
-        let is_outdated = self.frames_outdated || self.followed.lists != Some(leases.lists_revision());
+        let is_outdated = self.frames_outdated || self.followed.are_lists_outdated(leases);
         let has_new_frames = is_outdated && !self.links.is_empty();
         self.frames_outdated = false;
         if is_outdated {
             self.pack_frames(now, parts, quorum);
         }
 
-        // In a pair, beacons must go with each heartbeat, so that the partner's block outlasts the renewed lease.
+        // The partner keeps off an address for a while after each beacon that lists it. That time must outlast the lease
+        // that a heartbeat renews, and must begin when a notice does.
         let rule = self.partner.as_ref().map(|partner| &partner.rule);
+        let is_paired = rule.is_some();
         let has_sent_heartbeat = update(&mut self.followed.heartbeat, leases.heartbeat_number());
         let gives_notice = rule.is_some_and(PairRule::gives_notice);
-        let is_required = rule.is_some() && (has_sent_heartbeat || (has_new_frames && gives_notice));
+        let is_required = is_paired && (has_sent_heartbeat || (has_new_frames && gives_notice));
 
         // While a pair's heartbeats do not pass, its beacons carry the reports on gateways.
-        let is_together = rule.is_some_and(|rule| rule.has_recent_echo(now, &times));
-        let gateways = if rule.is_some() && !is_together { self.gateway_reports(now) } else { Vec::new() };
+        let do_heartbeats_pass = rule.is_some_and(|rule| rule.has_recent_echo(now, &times));
+        let gateways = if is_paired && !do_heartbeats_pass { self.gateway_reports(now) } else { Vec::new() };
+
+        // While this node waits for objections, of its partner or of another cluster, its beacons are repeated.
+        let repeat_every = if gives_notice { Some(times.repeat) } else { self.rivals.urgent_interval(now) };
 
         let occasion = Occasion {
             gateways: &gateways,
             is_required,
-            every: if gives_notice { Some(times.repeat) } else { self.rivals.urgent_interval(now) },
-            spacing: times.repeat,
+            repeat_every,
+            min_spacing: times.repeat,
             partner: self.partner_address(),
-            is_together,
+            is_together: do_heartbeats_pass,
             plants: parts.settings.plants,
         };
         self.poll_links(cx, occasion, parts, quorum);
 
         if let Some(partner) = &mut self.partner {
             if is_required && !self.links.is_empty() {
+                // `Beacons::confirm` checks at the next input that these beacons have left in time.
                 partner.rule.sending(now, leases.lease_end());
             }
             self.due = self.due.min(partner.next_deadline(times.repeat));
@@ -79,7 +85,7 @@ impl Beacons {
                 let due = link.poll(cx, || header(now, self.daemon, partner, parts, quorum), occasion);
                 self.due = self.due.min(due);
             } else {
-                link.poll_silently(now);
+                link.renew_reply_allowance(now);
             }
         }
     }

@@ -7,15 +7,8 @@
 //! This file only reads the state of [`Beacons`]. The rules that prevent split brain are in [`pair_rule`](super::pair_rule)
 //! and [`rivals`](super::rivals).
 //!
-//! `report/status.rs` calls `add_to_status`. The other calls come from `history/`, `report/obstacles.rs` and
-//! `node/reconciling.rs`. The state comes from:
-//!
-//! - `links` and their `contacts` (`link.rs`): what has arrived from each node. A node is *lost* once a whole burst of pings
-//!   has gone unanswered (`dead_ports.rs`). Each link's `conflicts` are the addresses that a host of another cluster holds
-//!   too.
-//! - `partner.rule`: what the partner's beacons hold. `Partner::is_replaced`: a node of another cluster has taken its place.
-//! - `rivals`: the addresses that other clusters hold. `former`: the nodes that have missed the end of their pair.
-//! - `track_record`: the interfaces on which the partner's beacons have never arrived.
+//! A link's `contacts` record what has arrived from each node, which is *lost* once it has left a whole burst of pings
+//! unanswered. A *rival* is a host that this node's leases do not bind. `Peer::up` means that a node's heartbeats arrive.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -62,7 +55,7 @@ impl Beacons {
             .values()
             .filter(|link| !is_known || link.name == interface)
             .flat_map(|link| link.contacts.iter())
-            .filter(|(node, contact)| contact.missed_pings > 0 && peer.is_none_or(|peer| peer == **node))
+            .filter(|(node, contact)| contact.has_missed_ping() && peer.is_none_or(|peer| peer == **node))
             .filter_map(|(_, contact)| contact.replied)
             .max()
     }
@@ -76,7 +69,8 @@ impl Beacons {
         peers: &Peers,
     ) {
         for entry in &mut status.addresses {
-            if entry.node.is_none() {
+            let is_holder_unknown = entry.node.is_none();
+            if is_holder_unknown {
                 entry.node = self.unheard_holder(now, entry.address, peers).map(|member| member.0);
             }
         }
@@ -95,6 +89,7 @@ impl Beacons {
 
         status.warnings.extend(split_brain_warnings);
         self.add_other_warnings(now, status);
+        self.add_silent_link_warnings(status);
     }
 
     /// For each interface that should carry beacons: the nodes that they reach, and why it could not be opened, if so.
@@ -141,6 +136,7 @@ impl Beacons {
         peers: &Peers,
     ) -> bool {
         let config = &settings.config;
+        // A partner is replaced if a node of another cluster has taken its place.
         if config.addresses_of(settings.endpoint.ip()).is_empty() || partner.is_replaced() {
             return false;
         }
@@ -197,19 +193,18 @@ impl Beacons {
         }
 
         // Without a lease this node cannot serve anyway, and may be joining the cluster whose holders it hears.
-        if status.majority == Some(true) {
+        let has_lease = status.majority == Some(true);
+        if has_lease {
             for RivalClaims { holder, addresses } in self.rivals.claims_by_holder() {
                 status.warnings.push(Warning::OtherCluster { holder, addresses });
             }
         }
+    }
 
-        // A node that knows of a problem with its interface reports that itself. So a silent link is worth a warning only
-        // if both of its ends seem to work.
-        for link in self.links.values() {
-            // `Some(true)` means a carrier and no problem.
-            if self.followed.working.get(&link.name) != Some(&true) {
-                continue;
-            }
+    /// Warns of nodes that are lost on a link whose two ends seem to work. A node that knows of a problem with its interface
+    /// reports that itself.
+    fn add_silent_link_warnings(&self, status: &mut Status) {
+        for link in self.links.values().filter(|link| self.followed.is_interface_sound(&link.name)) {
             for node in &status.nodes {
                 if link.lost_peers().any(|lost| lost == node.address) && is_up_with_working_interfaces(node) {
                     status

@@ -9,10 +9,11 @@
 //!
 //! An interface without a verdict restricts nothing: a host that has never met its partner must be able to serve.
 //!
-//! `following.rs` calls `configure`, `receiving.rs` calls `beacon_arrived`, and `pairing.rs` calls `poll` and
-//! `withhold_unprotected`. The verdicts are the `Passage`s of a `BeaconRecord`, which the host stores and returns at the
-//! next start. *The file* is the configuration. *Consent* is a heartbeat of the partner that echoes a recent one of this
-//! node. A `Peer` is what the partner's heartbeats have shown, and its `details` list its interfaces.
+//! The verdicts are the `Passage`s of a `BeaconRecord`, which the host stores and returns at the next start. The rule to keep:
+//! `Never` may become `Passed`, but not the reverse, since the silence of a dead partner must not block its takeover.
+//!
+//! A *pair* is a cluster of two voters, each the other's *partner*. *Consent* is a heartbeat of the partner that echoes a
+//! recent one of this node. `pairing.rs` calls `poll` and `withhold_unprotected`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -28,7 +29,7 @@ use super::groups::GroupKey;
 use super::last_held::LastHeld;
 use super::pair_rule::{PairRule, Times};
 use crate::api::beacon_types::{BeaconRecord, Passage};
-use crate::api::config::AddressConfig;
+use crate::api::config::{AddressConfig, Config};
 use crate::api::host::Job;
 use crate::api::startup::Startup;
 use crate::api::status::Warning;
@@ -56,7 +57,7 @@ pub(super) struct TrackRecord {
     silences: BTreeMap<String, Duration>,
     /// The time of the last poll.
     polled: Instant,
-    /// All groups of the file, if the beacons of any interface have never passed.
+    /// All configured groups, if the beacons of any interface have never passed.
     groups: Vec<Group>,
     /// The interfaces that leave a group unprotected.
     silent_interfaces: BTreeSet<String>,
@@ -86,7 +87,7 @@ impl TrackRecord {
         }
     }
 
-    /// Follows the file, and forgets all verdicts if the partner has changed.
+    /// Follows the configuration, and forgets all verdicts if the partner has changed.
     pub(super) fn configure(&mut self, partner: Option<IpAddr>, parts: &Parts<'_>) {
         let Some(record) = &mut self.record else { return };
         if record.partner != partner {
@@ -100,35 +101,34 @@ impl TrackRecord {
         if let Some(partner) = partner
             && config.beacons
         {
-            for theirs in config.addresses_for(partner) {
-                let Some(own) = parts.local.configured(theirs.address) else { continue };
+            for partner_config in config.addresses_for(partner) {
+                let Some(own) = parts.local.configured(partner_config.address) else { continue };
                 for name in &own.interfaces {
                     self.shared.entry(name.clone()).or_default().push(own.address);
                 }
             }
         }
-        self.find_groups(parts);
+        self.rebuild_groups(parts);
     }
 
-    /// The verdict on an interface.
-    fn passage(&self, interface: &str) -> Option<Passage> {
+    fn verdict(&self, interface: &str) -> Option<Passage> {
         self.record.as_ref()?.interfaces.get(interface).copied()
     }
 
     /// A beacon of the partner has arrived on this interface.
     pub(super) fn beacon_arrived(&mut self, interface: &str, parts: &Parts<'_>) {
-        if self.passage(interface) != Some(Passage::Passed) {
-            self.decide(interface, Passage::Passed, parts);
+        if self.verdict(interface) != Some(Passage::Passed) {
+            self.record_verdict(interface, Passage::Passed, parts);
         }
     }
 
     /// Records a verdict, and finds which groups are unprotected now.
-    fn decide(&mut self, interface: &str, passage: Passage, parts: &Parts<'_>) {
+    fn record_verdict(&mut self, interface: &str, passage: Passage, parts: &Parts<'_>) {
         let Some(record) = &mut self.record else { return };
         record.interfaces.insert(interface.into(), passage);
         self.is_unsaved = true;
         self.silences.remove(interface);
-        self.find_groups(parts);
+        self.rebuild_groups(parts);
     }
 
     /// Counts the silence on the interfaces without a verdict, and stores new verdicts. `has_carrier` tests an interface.
@@ -141,14 +141,14 @@ impl TrackRecord {
         let elapsed = cx.now.since(self.polled).min(POLL_GAP_MAX);
         self.polled = cx.now;
 
-        if let Some(peer) = self.partner(parts)
+        if let Some(peer) = self.partner_peer(parts)
             && peer.up
         {
             for name in self.awaited_interfaces(peer, parts, has_carrier) {
                 let silence = self.silences.entry(name.clone()).or_default();
                 *silence = *silence + elapsed;
                 if *silence >= VERDICT_AFTER {
-                    self.decide(&name, Passage::Never, parts);
+                    self.record_verdict(&name, Passage::Never, parts);
                 }
             }
         }
@@ -173,7 +173,7 @@ impl TrackRecord {
     ) -> Vec<String> {
         let mut awaited = Vec::new();
         for (name, addresses) in &self.shared {
-            if self.passage(name).is_some() || !has_carrier(name) {
+            if self.verdict(name).is_some() || !has_carrier(name) {
                 continue;
             }
 
@@ -194,37 +194,24 @@ impl TrackRecord {
         self.is_unsaved = false;
     }
 
-    fn partner<'a>(&self, parts: &Parts<'a>) -> Option<&'a Peer> {
+    /// What the partner's heartbeats have shown.
+    fn partner_peer<'a>(&self, parts: &Parts<'a>) -> Option<&'a Peer> {
         parts.peers.get(self.record.as_ref()?.partner?)
     }
 
-    /// Rebuilds `groups` and `silent_interfaces` from the file and the verdicts.
-    fn find_groups(&mut self, parts: &Parts<'_>) {
-        let config = &parts.settings.config;
-        let mut verdicts = self.record.iter().flat_map(|record| record.interfaces.values());
-        let has_failed_interface = verdicts.any(|verdict| *verdict == Passage::Never);
-
-        // All groups are followed, whatever their interfaces, because a host may not have those yet when it boots.
-        let mut groups: BTreeMap<GroupKey<'_>, Group> = BTreeMap::new();
-        if config.beacons && has_failed_interface {
-            for address_config in &config.addresses {
-                groups
-                    .entry(GroupKey::of(address_config))
-                    .or_default()
-                    .addresses
-                    .push(address_config.address);
-            }
-        }
+    /// Rebuilds `groups` and `silent_interfaces` from the configuration and the verdicts.
+    fn rebuild_groups(&mut self, parts: &Parts<'_>) {
+        let mut groups = self.groups_to_follow(&parts.settings.config);
 
         let mut silent_interfaces = BTreeSet::new();
         for (name, addresses) in &self.shared {
-            if self.passage(name) != Some(Passage::Never) {
+            if self.verdict(name) != Some(Passage::Never) {
                 continue;
             }
             for address_config in addresses.iter().filter_map(|address| parts.local.configured(*address)) {
                 // The beacons on each of an address's interfaces list it, so one on which they pass is enough.
                 let is_protected =
-                    address_config.interfaces.iter().any(|name| self.passage(name) == Some(Passage::Passed));
+                    address_config.interfaces.iter().any(|name| self.verdict(name) == Some(Passage::Passed));
                 if !is_protected && let Some(group) = groups.get_mut(&GroupKey::of(address_config)) {
                     group.is_unprotected = true;
                     silent_interfaces.insert(name.clone());
@@ -240,6 +227,22 @@ impl TrackRecord {
         self.groups = groups;
     }
 
+    /// The configured groups, none of them marked as unprotected yet. There are none unless some interface has failed.
+    fn groups_to_follow<'c>(&self, config: &'c Config) -> BTreeMap<GroupKey<'c>, Group> {
+        let mut verdicts = self.record.iter().flat_map(|record| record.interfaces.values());
+        let has_failed_interface = verdicts.any(|verdict| *verdict == Passage::Never);
+
+        // All groups are followed, whatever their interfaces, because a host may not have those yet when it boots.
+        let mut groups: BTreeMap<GroupKey<'_>, Group> = BTreeMap::new();
+        if config.beacons && has_failed_interface {
+            for address_config in &config.addresses {
+                let group = groups.entry(GroupKey::of(address_config)).or_default();
+                group.addresses.push(address_config.address);
+            }
+        }
+        groups
+    }
+
     /// Tells the pair rule which addresses it may acquire only with consent. It also updates and stores `last_held`. To be
     /// called before the rule's poll, which resets `PairRule::is_due`.
     pub(super) fn withhold_unprotected(
@@ -253,10 +256,12 @@ impl TrackRecord {
         if self.groups.is_empty() && !self.has_changed {
             return;
         }
-        let Some(peer) = self.partner(parts) else { return };
+        let Some(peer) = self.partner_peer(parts) else { return };
 
         let is_echoed = rule.has_recent_echo(cx.now, times);
-        self.has_changed |= self.last_held.follow_partner(peer, is_echoed, parts.is_stopping);
+        let has_partner_changed = self.last_held.follow_partner(peer, is_echoed, parts.is_stopping);
+        self.has_changed |= has_partner_changed;
+
         // The rule is due whenever the addresses of either node change.
         if !self.has_changed && !rule.is_due(cx.now) {
             return;
@@ -276,7 +281,8 @@ impl TrackRecord {
         self.last_held.store(cx);
     }
 
-    /// Whether the guard, which outlives the daemon, must not report its death: see `last_held.rs`.
+    /// Whether the guard, the process that outlives the daemon, must not report its death to the partner. With that report it
+    /// would delete the stored addresses, which the next daemon needs in order to serve again.
     pub(super) fn withholds_death_notice(&self) -> bool {
         self.last_held.withholds_death_notice()
     }
@@ -290,7 +296,8 @@ impl TrackRecord {
 
 /// Whether the partner has a carrier on the link that this node reaches by `interface`, and on which it serves an address.
 fn partner_has_carrier(peer: &Peer, config: &AddressConfig, interface: &String) -> bool {
-    // Details need TCP. Without them, an offer shows that there is a link.
+    // The partner's list of interfaces is among its details, which need TCP. Without them, its offer to serve the address
+    // shows that it has a link.
     let Some((details, _)) = &peer.details else { return peer.lists.rank(config.address) != Rank::None };
 
     // If the partner's interfaces have other names, any of those for the address may be on this link.
