@@ -26,6 +26,7 @@ use alloc::vec::Vec;
 
 use standin_base::time::{Duration, Instant};
 
+pub(super) use self::answers::DENIAL;
 use super::leader::Leader;
 use super::lists::Digested;
 use super::message::{Message, Report};
