@@ -24,7 +24,7 @@
 //!
 //! This file owns [`Backoff`], and otherwise only moves the time of the next heartbeat (`heartbeats.send_at`). `heartbeat.rs`
 //! calls `schedule_retry` for each heartbeat that it sends, and cancels the retry once a quorum has granted that one.
-//! `dispatch.rs` calls `on_majority_grant`, and `election.rs` applies rule 4.
+//! `dispatch/replies.rs` calls `on_majority_grant`, and `election.rs` applies rule 4.
 
 use standin_base::time::{Duration, Instant};
 

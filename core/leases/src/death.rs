@@ -19,7 +19,7 @@
 //! # Context
 //!
 //! The caller does step 1 with `death_notice`. `dispatch.rs` passes each notice to `on_death_notice`, and sends the
-//! *revoked* of step 3. Step 4 is in `election.rs` and `leader.rs`.
+//! *revoked* of step 3. Step 4 is in `election.rs` and `leader/expiry.rs`.
 //!
 //! This file has no state of its own. `grants` records the death with the *grant*, this node's commitment not to declare
 //! a peer's lease expired before a certain time. In a *pair* either of two voters is a quorum, and takes over from the

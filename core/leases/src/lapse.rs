@@ -31,7 +31,7 @@
 //!
 //! This file owns [`Lapses`]. `lib.rs` calls `poll_kept` before it handles any input, and `lapse` if the lease has expired.
 //! This file begins step 1 and does step 5. The caller sets the time (`quorum/fence.rs` in `core/cluster`) and does the rest
-//! of step 1. Steps 2 and 4 are in `holdings.rs`, which has the state of each address, and step 3 is in `leader.rs`. The
+//! of step 1. Steps 2 and 4 are in `holdings.rs`, which has the state of each address, and step 3 is in `leader/`. The
 //! *guard* is a process that removes the addresses if the daemon does not.
 
 use alloc::vec::Vec;

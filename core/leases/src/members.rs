@@ -1,7 +1,7 @@
 //! A set of nodes as a bitmap of fixed size, in which heartbeats carry whom a node hears, reaches or excludes.
 //!
 //! A `Member` is a node's number in the node list. The sets are `Report::hears`, `Report::reaches` and the `excluded` of a
-//! heartbeat; `message.rs` encodes them.
+//! heartbeat; `message/wire.rs` encodes them.
 
 use super::Member;
 

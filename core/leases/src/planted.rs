@@ -18,8 +18,7 @@ pub type Plants = standin_base::plants::Plants<Plant>;
 plants! {
     /// A lease counts from when the grant arrived.
     CountsFromAnswer "lease-counts-from-answer",
-    // Only the fence time is left out: the voter grants the length of its own lease, and still adds the margin for drift.
-    /// A grant covers neither clock drift nor the fence.
+    /// A grant does not cover the fence time.
     NoMargin "lease-without-margin",
     // Precisely: a lease needs no more grants than there are recently live peers, but at least one. Elections are unaffected.
     /// A majority of the live voters is a quorum.

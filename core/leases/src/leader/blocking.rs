@@ -21,7 +21,7 @@
 //! # Context
 //!
 //! `Leader::poll` in `leader.rs` calls `track_blocking` for each other voter in each round, and does the handover.
-//! `heartbeat.rs` sends `excluded()` to the voters, and denies the grants. This file owns the leader's `blocked`, and reads:
+//! `heartbeat.rs` sends `excluded()` to the voters, which deny their grants. This file owns the leader's `blocked`, and reads:
 //!
 //! - `nodes`: each node's last *report* in this term. Its `incarnation` is `None` once the node is *revoked*, that is,
 //!   once its lease is known to have expired (`is_expired`). `accepted` is the last assignment that it has acknowledged.

@@ -14,7 +14,7 @@
 //! # Context
 //!
 //! This file owns the leader's `queries` and `revoked`, and fills `unreachable`. Each round calls `watch_lease` for each other
-//! voter. `dispatch.rs` passes in the confirmations, and calls `revoke` when they are a majority. Setting `replan` makes the
+//! voter. `dispatch/expiry.rs` passes in the confirmations, and calls `revoke` when they are a majority. Setting `replan` makes the
 //! next round compute the assignments again.
 //!
 //! `view` is the rest of the leading node, and `view.grants` are the grants that it has given. `timing.shortened` scales a
