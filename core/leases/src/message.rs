@@ -13,7 +13,7 @@
 //! request that they answer, and the *incarnation* of their node, a number that increases with each start and each lost lease.
 //!
 //! A new message or field also needs its bytes in `message/wire.rs`, where the compiler insists on every field. `dispatch.rs`
-//! routes each message to its handler, except the two about node lists, which `membership.rs` handles. Recordings store these
+//! routes each message to its handler, except the two about node lists, which `membership/receiving.rs` handles. Recordings store these
 //! types, so a renamed field or variant needs an `alias`.
 
 mod obsolete;
@@ -126,7 +126,7 @@ pub enum Message {
     /// lease until the requested time has passed.
     #[cfg_attr(feature = "serde", serde(alias = "Answer"))]
     Grant {
-        /// The number of the granted heartbeat; 0 (`DENIAL` in `heartbeat.rs`) is a denial. Heartbeats count from 1.
+        /// The number of the granted heartbeat; 0 (`DENIAL` in `heartbeat/answers.rs`) is a denial. Heartbeats count from 1.
         number: u64,
         /// The requester's incarnation.
         #[cfg_attr(feature = "serde", serde(alias = "life"))]

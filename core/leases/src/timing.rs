@@ -14,9 +14,9 @@
 //! *guard* is a process that removes the addresses. The *kernel fence* gives each address a lifetime that has to be
 //! renewed.
 //!
-//! The *limit* is the longest grant that a node gives ([`Timing::longest`]). Grants are not stored, so a node that starts gives
-//! none until the limit and the margin for drift have passed. This *start-up silence* must cover everything that the node may
-//! have forgotten: its grants, and its confirmations that a grant has expired.
+//! The *limit* is the longest grant that a node gives: [`Timing::longest`], and any extension (`long_grants.rs`). Grants are
+//! not stored, so a node that starts gives none until the limit and the margin for drift have passed. This *start-up silence*
+//! must cover everything that the node may have forgotten: its grants, and its confirmations that a grant has expired.
 //!
 //! This file has no state. The caller builds a [`Timing`] from [`Timing::NORMAL`], [`Timing::FAST`] or [`Timing::for_failover`],
 //! then applies [`Timing::with_addresses`], and last the fence, unless that is the guard.

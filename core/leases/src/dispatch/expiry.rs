@@ -9,7 +9,7 @@
 //! This rule must survive any change: a confirmation stays true for as long as the leader counts it.
 //!
 //! `dispatch.rs` calls the handlers, and the leader's round sends the queries. This file has no state of its own: `grants` has
-//! the grants that this node has given, and the revocations. Each message names its leader's *term*, or period in office,
+//! the grants that this node has given, and the revocations. A query or revocation names its leader's *term*, or period in office,
 //! and `observe_term` adopts that if it is later than the current one.
 
 use alloc::vec::Vec;

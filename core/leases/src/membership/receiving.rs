@@ -2,7 +2,7 @@
 //!
 //! A message carries the *name* of its sender's node list, a digest, and `self.name` is that of this node's. This file records
 //! heartbeats, sends this node's list to hosts that use another, and dispatches the two messages about lists. Of the state, it
-//! writes only `active_elsewhere` itself, and takes `accepted` when that proposal turns out to be committed.
+//! writes `active_elsewhere`, records acknowledgements in `proposal`, and takes `accepted` when that proposal turns out to be committed.
 //!
 //! One rule must survive any change: proposals and their acknowledgements count only between nodes that use the same list.
 //! Otherwise a node could skip a step of a change, and two lists in use could differ by more than one vote.
