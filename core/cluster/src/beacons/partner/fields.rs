@@ -44,7 +44,8 @@ impl EchoField {
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let ([incarnation, number, ..], rest) = bytes.as_chunks::<8>() else { return None };
+        let (incarnation, rest) = bytes.split_first_chunk()?;
+        let (number, rest) = rest.split_first_chunk()?;
         Some(Self {
             incarnation: u64::from_le_bytes(*incarnation),
             number: u64::from_le_bytes(*number),
