@@ -336,19 +336,21 @@ impl Rivals {
 
     /// Leaves an address to the other node of a pair that has just ended, for as long as its last beacon counts.
     ///
-    /// If the address has an answer already, that stays as it is, with its own holder, weight and expiry.
+    /// If the address has an answer already, the later expiry and the greater weight count, so that neither host is cut short.
     pub(super) fn inherit_block(&mut self, now: Instant, address: IpAddr, holder: Sender, until: Instant) {
+        let earlier = self.open.get(&address).copied().flatten();
+        let until = earlier.map_or(until, |earlier| earlier.until.max(until));
         let answer = Answer {
             holder,
             until,
-            log_at: now + LOG_AFTER,
-            weight: Weight::Binding,
+            log_at: earlier.map_or(now + LOG_AFTER, |earlier| earlier.log_at),
+            weight: earlier.map_or(Weight::Binding, |earlier| earlier.weight.max(Weight::Binding)),
             grant: until.since(now),
             has_joined: false,
         };
 
         self.settled.remove(&address);
-        self.open.entry(address).or_default().get_or_insert(answer);
+        self.open.insert(address, Some(answer));
         self.due = now;
     }
 
@@ -598,5 +600,52 @@ impl Rivals {
 
     pub(super) const fn next_deadline(&self) -> Instant {
         self.due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{host, second};
+
+    fn sender(number: u8) -> Sender {
+        Sender {
+            address: host(number),
+            list_name: 50,
+            founded: 1_000,
+            version: (5, 0),
+            is_paired: true,
+            needs_majority: false,
+            has_partner: false,
+            daemon: number.into(),
+            pair: 0,
+        }
+    }
+
+    /// The answer after a rival's claim at the start, and then a former partner's block that lasts `until`.
+    fn after_block(weight: Weight, until: Instant) -> Answer {
+        let address = host(100);
+        let mut rivals = Rivals::default();
+        rivals.open.insert(address, None);
+
+        rivals.record_claim(second(0), address, sender(3), Duration::from_secs(1), weight);
+        rivals.inherit_block(second(1), address, sender(2), until);
+        rivals.open[&address].unwrap()
+    }
+
+    #[test]
+    fn a_former_partners_block_outlasts_an_earlier_answer() {
+        let answer = after_block(Weight::Advisory, second(10));
+
+        assert_eq!(answer.until, second(10));
+        assert_eq!(answer.weight, Weight::Binding);
+    }
+
+    #[test]
+    fn a_former_partners_block_does_not_weaken_an_earlier_answer() {
+        let answer = after_block(Weight::Prevailing, second(2));
+
+        assert_eq!(answer.until, second(1) + ANSWER_LASTS);
+        assert_eq!(answer.weight, Weight::Prevailing);
     }
 }
