@@ -1,8 +1,7 @@
 //! Replaces a file atomically: a reader finds either the old content or the new. Everything here blocks.
 //!
-//! The temporary file of `NAME` is `.standin-new.NAME`, so the next write removes one that a crash has left. A file must
-//! therefore have one writer at a time, unless the others use [`prepare_unique`]. The name keeps its ending, which may tell an
-//! interpreter the language.
+//! The temporary file of `NAME` is always `.standin-new.NAME`, so the next write removes one that a crash has left. A file
+//! must therefore have one writer at a time. The name keeps its ending, which may tell an interpreter the language.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -37,21 +36,8 @@ pub(crate) fn prepare(path: &Path, content: &[u8], mode: u32) -> io::Result<Name
     let mut new = Builder::new().prefix(&name).rand_bytes(0).make_in(directory_of(path), |temporary| {
         // A leftover must not be reused: it may have a wider mode, or be a link.
         let _ = fs::remove_file(temporary);
-        create_new(temporary, mode)
+        File::options().write(true).create_new(true).mode(mode).open(temporary)
     })?;
-    new.as_file_mut().write_all(content)?;
-    Ok(new)
-}
-
-/// As [`prepare`], but with a random name that disturbs no other writer. Nothing removes one that a crash has left.
-pub(crate) fn prepare_unique(path: &Path, content: &[u8], mode: u32) -> io::Result<NamedTempFile> {
-    let mut ending = OsString::from(".");
-    ending.push(path.file_name().unwrap_or_default());
-
-    let mut new = Builder::new()
-        .prefix(".standin-new-")
-        .suffix(&ending)
-        .make_in(directory_of(path), |temporary| create_new(temporary, mode))?;
     new.as_file_mut().write_all(content)?;
     Ok(new)
 }
@@ -74,10 +60,6 @@ pub(crate) fn commit(new: NamedTempFile, path: &Path, durability: Durability) ->
         }
         result => result,
     }
-}
-
-fn create_new(path: &Path, mode: u32) -> io::Result<File> {
-    File::options().write(true).create_new(true).mode(mode).open(path)
 }
 
 fn directory_of(path: &Path) -> &Path {
@@ -111,20 +93,6 @@ mod tests {
         replace(&directory.path().join("file"), b"new", 0o600, Durability::Volatile).unwrap();
 
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
-    }
-
-    #[test]
-    fn a_writer_with_a_unique_name_does_not_disturb_another() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("file");
-        let first = prepare(&path, b"first", 0o600).unwrap();
-        let second = prepare_unique(&path, b"second", 0o600).unwrap();
-
-        commit(second, &path, Durability::Volatile).unwrap();
-        assert_eq!(fs::read(&path).unwrap(), b"second");
-
-        commit(first, &path, Durability::Volatile).unwrap();
-        assert_eq!(fs::read(&path).unwrap(), b"first");
     }
 
     #[test]

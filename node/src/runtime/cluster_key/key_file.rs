@@ -162,9 +162,7 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     if let Some(folder) = path.parent() {
         std::fs::create_dir_all(folder)?;
     }
-    // `standin apply` may be staging the same file under the usual temporary name.
-    let new = atomic_file::prepare_unique(path, text.as_bytes(), 0o600)?;
-    atomic_file::commit(new, path, Durability::Durable)
+    atomic_file::replace(path, text.as_bytes(), 0o600, Durability::Durable)
 }
 
 #[cfg(test)]
