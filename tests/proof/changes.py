@@ -121,7 +121,7 @@ class ChangingModel(Model):
         )
 
     def commit(self, s: ChangingState) -> Step:
-        """`Membership::drive_proposal`, which `pursue` calls if `voters_are_settled`. The new list may have the same voters."""
+        """`Membership::drive_proposal`, which `next_step` permits if `voters_are_settled`. The new list may have the same voters."""
         d, new = z3.FreshConst(self.Daemon), z3.FreshConst(self.List)
         own = self.list_of(s.renewed_by(d))
         voters_are_settled = s.active_since(d) + self.silence <= s.now()

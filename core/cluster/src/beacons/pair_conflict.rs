@@ -3,8 +3,8 @@
 //! That is a *conflict*. It can arise only while heartbeats and beacons are both lost, and this file ends it once beacons
 //! pass again. Both nodes apply the same order, so that one of them, the *junior*, yields and the other keeps serving.
 //!
-//! The [pair rule](super::pair_rule) calls [`Conflict::judge`] for each beacon in which the partner holds the address, and
-//! releases the address at its next poll if the conflict is lost. It forgets the conflict when either node lets go.
+//! The [pair rule](super::pair_rule) calls [`Conflict::judge`] for each credible beacon in which the partner holds an address that
+//! this node holds too. It releases the address at its next poll if the conflict is lost. It forgets the conflict when either node lets go.
 //!
 //! A *grant* is the longest time for which a node may serve without renewing its lease. A `Plant` is a bug that a test
 //! switches on; in production `plants.has(..)` is false.

@@ -6,7 +6,7 @@
 //!
 //! A probation only lowers this node's rank for addresses that a running peer holds, so it delays no failover.
 //!
-//! Whatever casts doubt on a link sets `Link::probation` to `Pending`. The node then calls `poll_probation` with each input,
+//! This file, `link.rs` and `probing.rs` set `Link::probation` to `Pending`. The node then calls `poll_probation` with each input,
 //! which takes it on to `Until` and `Over`, and `withhold_on_probation` when it computes its ranks.
 //!
 //! The evidence is in the `Link`. `gateway` has the result of the last probe. `default_route.may_be_lost()` means that the

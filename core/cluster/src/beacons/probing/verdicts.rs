@@ -9,7 +9,8 @@
 //! yields if both hold an address. The rule to keep: a verdict never permits a node to acquire one.
 //!
 //! The node reads the verdicts after each check of the ports or the gateways. Of `Reachability`, this file owns `isolated`
-//! (when each interface last reached nothing) and `pair_states` (what the pair rule was last told). A `Plant` is a bug that
+//! (when each interface last reached nothing) and `pair_states` (what the pair rule was last told; `probing.rs` resets it).
+//! A `Plant` is a bug that
 //! only tests switch on.
 
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -285,7 +285,7 @@ impl Peer {
 /// The announcements that this node has sent and received.
 ///
 /// Three queries about another node sound alike. `knows_leases`: it has announced that it can use them. `uses_leases`: it does so
-/// now. `lacks_leases`: it has been found unable to. All three are false for a node of which nothing is known yet.
+/// now, and knows of no node that lacks them. `lacks_leases`: it has been found unable to. All three are false for a node of which nothing is known yet.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(in super::super) struct LeaseAnnouncements {

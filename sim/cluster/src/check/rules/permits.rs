@@ -11,7 +11,7 @@
 //! Terms:
 //!
 //! - A *voter* is a node that counts towards a majority. The *node list* names all nodes, and says which of them vote.
-//! - An *incarnation* of a node ends when its daemon restarts or its lease is revoked. The rule judges each by itself.
+//! - An *incarnation* of a node ends when its daemon restarts or it loses its lease. The rule judges each by itself.
 //! - Heartbeats are numbered in ascending order. A *grant* is a voter's answer, and repeats the number and the incarnation.
 //! - In a heartbeat's `Lists`, `holds` is the sender's assignment, `coming` the part that it has not added yet, and `leaving`
 //!   what it has yet to remove. A heartbeat may omit the lists, but always has their *digest*, which is a hash.
