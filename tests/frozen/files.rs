@@ -1,5 +1,6 @@
 //! Files of format 1, as the first `standind` that had each wrote them, open whole.
 
+use standin_base::reader::Reader;
 use standin_gossip::nodes_conf::NodesConf;
 use standin_node::state_files::ctdb_moves;
 
@@ -15,7 +16,10 @@ fn a_state_file_of_format_1_opens_whole() {
 fn a_record_of_moves_of_format_1_opens_whole() {
     let told: Vec<_> = ctdb_moves::parse(include_bytes!("files/moves.json"))
         .iter()
-        .map(|one| format!("{} {} {:?} {:?} {}", one.time, one.address, one.from, one.to, one.why))
+        .map(|one| {
+            let why = one.why.describe(Reader::OPERATOR);
+            format!("{} {} {:?} {:?} {why}", one.time, one.address, one.from, one.to)
+        })
         .collect();
     assert_eq!(
         told,

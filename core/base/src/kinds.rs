@@ -1,9 +1,25 @@
 //! How a machine's notices get their names, levels and numbers (one table a machine), and their texts.
 
 /// Implements `Display` for each enum: a row is a pattern, and what `write!` takes for it.
+///
+/// `Name in method(arguments) { … }` implements that method instead. Its rows can use the arguments.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __texts {
+    ($(#[$doc:meta])* $name:ident in $method:ident($($argument:ident: $type:ty),*) {
+        $($pattern:pat => $text:literal $(, $value:expr)*;)*
+    }) => {
+        $(#[$doc])*
+        impl $name {
+            /// Its text, with as much as the reader may see.
+            #[must_use]
+            pub fn $method(&self, $($argument: $type),*) -> alloc::string::String {
+                match self {
+                    $($pattern => alloc::format!($text $(, $value)*),)*
+                }
+            }
+        }
+    };
     ($($(#[$doc:meta])* $name:ident { $($pattern:pat => $text:literal $(, $value:expr)*;)* })*) => {$(
         $(#[$doc])*
         impl core::fmt::Display for $name {
@@ -20,7 +36,7 @@ macro_rules! __texts {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __with_texts {
-    ($($(#[$about:meta])* pub enum $name:ident {$(
+    ($($(#[$about:meta])* pub enum $name:ident $(in $method:ident $arguments:tt)? {$(
         $(#[$doc:meta])* $variant:ident
         $(($only:ident: $only_type:ty))? $({ $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? })?
         => $text:literal $(, $value:expr)*;
@@ -32,7 +48,7 @@ macro_rules! __with_texts {
 
         $crate::kinds::texts! {
             #[allow(unused_variables, reason = "a text need not tell every field")]
-            $name { $(Self::$variant $(($only))? $({ $($field),* })? => $text $(, $value)*;)* }
+            $name $(in $method $arguments)? { $(Self::$variant $(($only))? $({ $($field),* })? => $text $(, $value)*;)* }
         }
     )*};
 }
@@ -41,13 +57,13 @@ macro_rules! __with_texts {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __problems {
-    ($($(#[$about:meta])* pub enum $name:ident {$(
+    ($($(#[$about:meta])* pub enum $name:ident $(in $method:ident $arguments:tt)? {$(
         $(#[$doc:meta])* $kind:literal $variant:ident $({ $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? })?
         => $text:literal $(, $value:expr)*;
     )*})*) => {$(
         $crate::kinds::with_texts! {
             $(#[$about])*
-            pub enum $name {
+            pub enum $name $(in $method $arguments)? {
                 $($(#[$doc])* $variant $({ $($(#[$field_doc])* $field: $type),* })? => $text $(, $value)*;)*
             }
         }
@@ -72,16 +88,17 @@ macro_rules! __problems {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __notices {
-    ($(#[$about:meta])* pub enum Notice; $(
+    ($(#[$about:meta])* pub enum Notice $(in $method:ident $arguments:tt)?; $(
         $(#[$doc:meta])* $name:literal $level:ident $variant:ident
-        $(($only:ident: $only_type:ty))? $({ $($field:ident: $type:ty),* $(,)? })?
+        $(($only:ident: $only_type:ty))? $({ $($(#[$field_doc:meta])* $field:ident: $type:ty),* $(,)? })?
         [$($hashed:expr),*] => $text:literal $(, $value:expr)*;
     )*) => {
         $crate::kinds::with_texts! {
             $(#[$about])*
-            pub enum Notice {
-                $($(#[$doc])* $variant $(($only: $only_type))? $({ $($field: $type),* })? => $text $(, $value)*;)*
-            }
+            pub enum Notice $(in $method $arguments)? {$(
+                $(#[$doc])* $variant $(($only: $only_type))? $({ $($(#[$field_doc])* $field: $type),* })?
+                => $text $(, $value)*;
+            )*}
         }
 
         impl $crate::machine::Noticed for Notice {

@@ -17,12 +17,18 @@ pub mod bytes;
 #[doc(hidden, alias = "internal")]
 pub mod defence;
 #[doc(hidden, alias = "internal")]
+pub mod failure;
+#[doc(hidden, alias = "internal")]
 pub mod fencing;
 pub mod host;
 #[doc(hidden)]
 pub mod kinds;
 pub mod machine;
 pub mod plants;
+#[doc(hidden, alias = "internal")]
+pub mod private;
+#[doc(hidden, alias = "internal")]
+pub mod reader;
 pub mod rng;
 pub mod sorted;
 pub mod text;

@@ -8,6 +8,8 @@ use core::net::SocketAddr;
 
 use standin_base::host::FileError;
 use standin_base::machine::{Deadline, Effect, Endpoint, Input, Why};
+use standin_base::private::Private;
+use standin_base::reader::Reader;
 use standin_base::time::{Duration, Instant};
 use standin_leases::node_list::NodeList;
 use standin_leases::{Plant, node_list_file};
@@ -114,7 +116,7 @@ impl Boot {
                     (Purpose::PacketFence, Done::PacketFence(Err(why))) => {
                         // Before any later report about the fence.
                         self.facts.insert(0, Fact::PacketFence(Err(why.clone())));
-                        self.use_fence(cx, Fence::Guard, Some(why));
+                        self.use_fence(cx, Fence::Guard, Some(Private::new(why)));
                     }
                     _ => return None,
                 }
@@ -134,7 +136,9 @@ impl Boot {
                 self.listen_at = Some(cx.now + LISTEN_RETRY);
             }
             Input::Port(_, Err(why)) => {
-                self.refuse(cx, EXIT_SYSTEM, format!("cannot listen on {}: {why}", self.endpoint()));
+                let reason = format!("cannot listen on {}: {why}", self.endpoint());
+                cx.notice(Notice::StartRefused { reason, cannot_listen: true });
+                self.exit(cx, EXIT_SYSTEM);
             }
             Input::Port(_, Ok(_)) => return self.join(cx, true),
         }
@@ -160,7 +164,7 @@ impl Boot {
     /// Tells those who wait for the status what the start is waiting for.
     fn refuse_status(&mut self, cx: &mut Context<'_>) {
         let waits_for = match () {
-            () if !self.list_read => "the disk with /var/lib/standin/nodes".into(),
+            () if !self.list_read => format!("the disk with {}/nodes", self.reader().state_directory()),
             () if self.fence.is_none() => "the packet fence".into(),
             () => format!("its address {} to be usable", self.startup.address),
         };
@@ -182,7 +186,7 @@ impl Boot {
         *refuses_fence_fallback && config.addresses_for(*address).next().is_some()
     }
 
-    fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<String>) {
+    fn use_fence(&mut self, cx: &mut Context<'_>, fence: Fence, packets_failed: Option<Private>) {
         self.fence = Some(fence);
         cx.notice(Notice::FenceChosen {
             fence,
@@ -199,11 +203,11 @@ impl Boot {
                 self.list_read = true;
             }
             Err(FileError::Missing) => self.list_read = true,
-            Ok(Err(damage)) => self.refuse(cx, EXIT_CONFIG, damage),
+            Ok(Err(damage)) => self.refuse(cx, EXIT_CONFIG, damage.describe(self.reader())),
             Err(error) => {
                 let reason = format!(
-                    "the stored node list (/var/lib/standin/nodes) cannot be read: {error}. Repair its disk or its \
-                     permissions"
+                    "the stored node list ({}/nodes) cannot be read: {error}. Repair its disk or its permissions",
+                    self.reader().state_directory()
                 );
                 self.refuse(cx, EXIT_SYSTEM, reason);
             }
@@ -225,6 +229,10 @@ impl Boot {
         Some(node)
     }
 
+    fn reader(&self) -> Reader<'_> {
+        self.startup.config.host.reader()
+    }
+
     fn has_several_addresses(&self) -> bool {
         self.startup.config.additional_addresses.contains_key(&self.startup.address)
     }
@@ -234,7 +242,7 @@ impl Boot {
     }
 
     fn refuse(&mut self, cx: &mut Context<'_>, status: u8, reason: String) {
-        cx.notice(Notice::StartRefused(reason));
+        cx.notice(Notice::StartRefused { reason, cannot_listen: false });
         self.exit(cx, status);
     }
 

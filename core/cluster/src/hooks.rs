@@ -22,6 +22,7 @@ use alloc::vec::Vec;
 use core::cell::LazyCell;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::host::Placed;
 use standin_base::time::{Duration, Instant};
 
@@ -222,7 +223,7 @@ impl Hooks {
         cx: &mut Context<'_>,
         config: &HookConfig,
         address: IpAddr,
-        failure: Option<String>,
+        failure: Option<Failure>,
     ) -> HookRole {
         let role = self.states.finished(address, failure.is_some());
         self.record_result(cx, config, (HookConfig::ON_STATE.into(), Some(address)), failure);
@@ -397,7 +398,7 @@ impl Hooks {
                 cx.notice(Notice::HookFailed {
                     hook,
                     address,
-                    failure: "dropped: too many are waiting".into(),
+                    failure: Failure::private("dropped: too many are waiting"),
                 });
             }
         }
@@ -416,7 +417,7 @@ impl Hooks {
         cx: &mut Context<'_>,
         config: &HookConfig,
         address: Option<IpAddr>,
-        failure: Option<String>,
+        failure: Option<Failure>,
     ) -> HookRole {
         let Some(Hook { name: hook, .. }) = self.queue_of(address).and_then(VecDeque::pop_front) else {
             return HookRole::Other;
@@ -439,7 +440,7 @@ impl Hooks {
         cx: &mut Context<'_>,
         config: &HookConfig,
         (hook, address): (String, Option<IpAddr>),
-        failure: Option<String>,
+        failure: Option<Failure>,
     ) {
         self.failed.retain(|one| one.address != address || one.hook != hook);
         if let Some(failure) = failure {
@@ -461,7 +462,7 @@ impl Hooks {
             .chain([(None, &self.node)])
             .flat_map(|(address, queue)| queue.iter().map(move |hook| (address, hook.name.as_str())));
         for (address, name) in hooks.chain(self.states.busy().map(|one| (Some(one), HookConfig::ON_STATE))) {
-            let failure = "abandoned: the shutdown has taken too long".into();
+            let failure = Failure::private("abandoned: the shutdown has taken too long");
             cx.notice(Notice::HookFailed { hook: name.into(), address, failure });
         }
     }

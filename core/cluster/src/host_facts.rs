@@ -2,11 +2,11 @@
 
 pub(crate) mod endpoint;
 
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host;
+use standin_base::private::Private;
 use standin_base::time::Instant;
 
 use self::endpoint::Endpoint;
@@ -26,17 +26,17 @@ pub(crate) struct HostFacts {
     pub(crate) key: Option<KeyStatus>,
     pub(crate) log_lines_dropped: u64,
     /// Why the packet fence is not effective.
-    pub(crate) fence_failure: Option<String>,
+    pub(crate) fence_failure: Option<Private>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) lacks_guard: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) failed_hook: Option<FailedHook>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) cannot_restart: Option<String>,
+    pub(crate) cannot_restart: Option<Private>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) cannot_store: Option<String>,
+    pub(crate) cannot_store: Option<Private>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) recorder_stopped: Option<String>,
+    pub(crate) recorder_stopped: Option<Private>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) local_routes: Vec<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -63,16 +63,16 @@ impl HostFacts {
             Fact::OtherHolders(all) => self.other_holders = all,
             Fact::Key(key) => self.key = Some(key),
             Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
-            Fact::CannotRestart(why) => self.cannot_restart = why,
-            Fact::CannotStore(why) => self.cannot_store = why,
-            Fact::RecorderStopped(why) => self.recorder_stopped = why,
+            Fact::CannotRestart(why) => self.cannot_restart = why.map(Private::new),
+            Fact::CannotStore(why) => self.cannot_store = why.map(Private::new),
+            Fact::RecorderStopped(why) => self.recorder_stopped = why.map(Private::new),
             Fact::LocalRoutes(addresses) => self.local_routes = addresses,
             Fact::EndpointFailure(why) => {
-                self.endpoint.reported(cx.now, why);
+                self.endpoint.reported(cx.now, why.map(Private::new));
                 return Changed::OFFERS;
             }
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
-            Fact::PacketFence(state) => self.fence_failure = state.err(),
+            Fact::PacketFence(state) => self.fence_failure = state.err().map(Private::new),
             Fact::Host(_)
             | Fact::InterfaceProblems(_)
             | Fact::ProcessExited(_)

@@ -81,11 +81,18 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::defence;
+pub use standin_base::failure::{Ending, Failure};
 use standin_base::host::Placed;
 use standin_base::machine::{
-    AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level, Machine, Outbox, PortId,
+    AddressLease, Datagram, DatagramPath, Deadline, Depth, Input, Level as LogLevel, Machine, Outbox, PortId,
 };
+pub use standin_base::private::{Private, WITHHELD};
+pub use standin_base::reader::{Audience, Reader, STATE_DIRECTORY, Suggested};
 use standin_base::time::{Duration, Instant};
+pub use standin_leases::addresses::family::Family;
+pub use standin_leases::addresses::link_problem::{LinkProblem, Verdict};
+pub use standin_leases::addresses::reason::{CauseLabel, Obstacle, Reason};
+pub use standin_leases::addresses::service_fault::ServiceFault;
 use standin_leases::node_list::NodeList;
 use standin_leases::{Leases, Plant};
 
@@ -93,6 +100,9 @@ pub use self::addresses::life_cycle::AddressState;
 pub use self::api::beacon_types::{
     BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconRecord, BeaconStatus, GatewayProbe,
     LinkRoutes, Passage,
+};
+pub use self::api::cause::{
+    Blindness, Cause, CauseNode, Downtime, LastMove, Mismatch, MoveEvent, MoveLine, StoredCause, UnixMicros,
 };
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
@@ -106,23 +116,23 @@ pub use self::api::host::{
     RouteSet,
 };
 pub use self::api::host_name::HostName;
+pub use self::api::level::Level;
 pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::api::notice::Notice;
-pub use self::api::private_text::PrivateText;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
 pub use self::api::risks::Risk;
 pub use self::api::router_types::{RouteFinding, RouteQuery, RouterState, RouterStatus};
 pub use self::api::scenario_settings::ScenarioSettings;
 pub use self::api::service_types::{
-    HolderCheckConfig, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState, ServiceStatus,
-    UnitState,
+    HolderCheckConfig, MissingService, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState,
+    ServiceStatus, UnitState,
 };
 pub use self::api::startup::{DrainEnd, DrainRecord, Startup};
 pub use self::api::status::{
-    AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, LastMove,
-    NodeName, NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, SharedFailure, Status, Warning,
-    rounded_up, summarise,
+    AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, NodeName,
+    NodeStatus, OtherHolder, PathStatus, PeerKey, Problem, Score, SharedFailure, Status, Warning, rounded_up,
+    summarise,
 };
 pub use self::api::timing_status::TimingStatus;
 use self::boot::Boot;
@@ -252,7 +262,7 @@ impl Cluster {
 
     /// Why this node relies on the guard although it would use the packet fence.
     #[must_use]
-    pub fn fence_fallback(&self) -> Option<&str> {
+    pub fn fence_fallback(&self) -> Option<&Private> {
         self.node()?.fence_fallback()
     }
 
@@ -383,7 +393,7 @@ impl Cluster {
     /// a missing node that has not been started yet. If it lasts too long, the notice is repeated as a warning.
     /// A move that a failure has caused is a warning.
     #[must_use]
-    pub fn log_level(&self, notice: &Notice) -> Level {
+    pub fn log_level(&self, notice: &Notice) -> LogLevel {
         self.node().map_or_else(|| notice.severity(), |node| node.log_level(notice))
     }
 

@@ -10,7 +10,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use standin_base::bytes::Framing as _;
+use standin_base::failure::Failure;
 use standin_base::machine::LinkId;
+use standin_base::private::Private;
 
 use crate::api::config::{Config, HookConfig, Probe};
 use crate::api::host::{CommandEnd, Done, Order};
@@ -78,9 +80,9 @@ impl Redactor {
     /// Redacts a job's result. Output and error messages may quote a command.
     pub fn done(&self, done: &mut Done) {
         if let Done::Command(end, output) = done {
-            self.text(output);
+            self.private(output);
             if let CommandEnd::NotStarted(why) | CommandEnd::Failed(why) = end {
-                self.text(why);
+                self.private(why);
             }
         } else if let Done::Config(Ok(config)) = done {
             self.config(config);
@@ -160,11 +162,15 @@ impl Redactor {
             }
         };
         if let Message::Details { details } = &mut message {
-            details.checks.iter_mut().for_each(|check| self.text(&mut check.failure));
-            details.services.iter_mut().flat_map(|one| &mut one.problem).for_each(|text| self.text(text));
-            details.remarks.iter_mut().for_each(|remark| self.text(&mut remark.detail));
-            details.claims.iter_mut().for_each(|claim| self.text(&mut claim.problem));
-            details.failed_hook.iter_mut().for_each(|hook| self.text(&mut hook.problem));
+            details.checks.iter_mut().for_each(|check| self.failure(&mut check.failure));
+            details
+                .services
+                .iter_mut()
+                .flat_map(|one| &mut one.problem)
+                .for_each(|problem| self.failure(problem));
+            details.remarks.iter_mut().for_each(|remark| self.failure(&mut remark.detail));
+            details.claims.iter_mut().for_each(|claim| self.failure(&mut claim.problem));
+            details.failed_hook.iter_mut().for_each(|hook| self.failure(&mut hook.problem));
             details.sections.values_mut().for_each(|digest| self.text(digest));
         } else if let Message::CommandResult { error: Some(error), .. } = &mut message {
             self.text(error);
@@ -202,6 +208,19 @@ impl Redactor {
         let mut all = format!("{:?}", program.words);
         self.text(&mut all);
         program.words = alloc::vec![all];
+    }
+
+    /// The digest covers the ending too.
+    fn failure(&self, failure: &mut Failure) {
+        let mut encoded = failure.encode();
+        self.text(&mut encoded);
+        *failure = Failure::private(encoded);
+    }
+
+    fn private(&self, private: &mut Private) {
+        let mut text = private.for_operator().into();
+        self.text(&mut text);
+        *private = Private::new(text);
     }
 
     /// An empty text stays empty.
@@ -263,7 +282,8 @@ mod tests {
     }
 
     fn with_secret(secret: &str) -> Vec<Vec<u8>> {
-        let check = CheckStatus { name: "web".into(), failure: secret.into(), ..CheckStatus::default() };
+        let check =
+            CheckStatus { name: "web".into(), failure: Failure::private(secret), ..CheckStatus::default() };
         let details = Details { checks: alloc::vec![check], ..Details::default() };
         let messages = [
             Message::Details { details: details.into() },
@@ -300,6 +320,22 @@ mod tests {
             assert_eq!(Redactor::unaffected(one), Redactor::unaffected(&other));
             assert_eq!(Redactor::unaffected(one).len(), 1);
         }
+    }
+
+    #[test]
+    fn a_peers_failure_is_hidden_whole_and_equal_ones_stay_equal() {
+        let redacted = |encoded: &str| {
+            let mut failure = Failure::decode(encoded);
+            Redactor::new([7; 16]).failure(&mut failure);
+            failure
+        };
+        let failure = redacted("exited with status 1: hunter2");
+
+        assert_eq!(failure.ending, None);
+        assert!(!failure.encode().contains("hunter2"));
+        assert_eq!(failure, redacted("exited with status 1: hunter2"));
+        assert_ne!(failure, redacted("exited with status 2: hunter2"));
+        assert!(redacted("").is_empty());
     }
 
     #[test]

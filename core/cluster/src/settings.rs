@@ -1,11 +1,11 @@
 //! The active configuration, and what was fixed when the daemon started.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
+use standin_base::reader::Reader;
 use standin_base::time::Duration;
 use standin_leases::{Plant, Plants};
 
@@ -47,6 +47,11 @@ impl Settings {
         }
     }
 
+    /// For whom this daemon words its refusals, its errors and the reasons of its hooks.
+    pub(crate) fn reader(&self) -> Reader<'_> {
+        self.config.host.reader()
+    }
+
     /// Activates a configuration, and returns the previous one.
     pub(crate) fn replace(&mut self, config: Config) -> Config {
         (self.indices, self.limits) = (indices(&config), config.node_limits());
@@ -82,14 +87,6 @@ impl Settings {
 
     pub(crate) const fn socket_of(&self, node: IpAddr) -> SocketAddr {
         SocketAddr::new(node, self.endpoint.port())
-    }
-
-    /// `node web1 (10.0.0.1)`, or `node 10.0.0.1` without a name.
-    pub(crate) fn name_at(&self, address: IpAddr) -> String {
-        match self.config.names.get(&address) {
-            Some(name) => format!("node {name} ({address})"),
-            None => format!("node {address}"),
-        }
     }
 
     /// Whether an address goes back to its last holder after an outage. Without sockets there is no reason for that.

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use standin_base::bytes::Wire as _;
 use standin_base::machine::LinkId;
 use standin_base::time::Instant;
-use standin_cluster::CheckStatus;
+use standin_cluster::{CheckStatus, Reader};
 
 use super::{Out, WithCtdbTools};
 use standin_ctdb_wire::wire::Text;
@@ -66,5 +66,6 @@ impl WithCtdbTools {
 }
 
 fn describe(CheckStatus { name, failure, .. }: &CheckStatus) -> String {
-    format!("check {name} is down: {}\n", if failure.is_empty() { "it is recovering" } else { failure })
+    let failure = if failure.is_empty() { "it is recovering".into() } else { failure.show(Reader::OPERATOR) };
+    format!("check {name} is down: {failure}\n")
 }

@@ -7,7 +7,7 @@ use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use standin_base::bytes::Wire as _;
 use standin_base::time::Instant;
-use standin_cluster::{NodeStatus, PORT, Problem, Status, Warning};
+use standin_cluster::{NodeStatus, PORT, Problem, Reader, Status, Warning};
 
 use super::WithCtdbTools;
 use super::clients::Socket;
@@ -151,7 +151,7 @@ fn public_ip(status: &Status, address: IpAddr) -> PublicIp {
 fn node_report(status: &Status, own: &NodeStatus) -> NodeReport {
     let check_output = own.problems.iter().find_map(|problem| {
         let Problem::Unhealthy { reason } = problem else { return None };
-        reason.as_deref().map(Text::from)
+        reason.as_ref().map(|fault| Text::from(fault.describe(Reader::OPERATOR).as_str()))
     });
     let moved =
         status.addresses.iter().filter(|one| one.moved_by_hand).map(|one| public_ip(status, one.address));

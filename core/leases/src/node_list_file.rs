@@ -33,6 +33,7 @@ use core::iter::Peekable;
 use core::net::IpAddr;
 use core::str::{FromStr, Split};
 
+use standin_base::reader::Reader;
 use standin_base::text::{Piece, Problem, lines};
 
 use super::Member;
@@ -110,17 +111,29 @@ pub fn without_checksum(text: &str) -> String {
 /// has `lacks_checksum` set, so that the membership does not rely on it being whole.
 ///
 /// # Errors
-/// Where and how the file is damaged, with the remedy.
-pub fn open(file: &[u8], configured: &[IpAddr]) -> Result<NodeList, String> {
-    read(&String::from_utf8_lossy(file), configured).map_err(|Problem { line, what, .. }| {
+/// If the file is damaged.
+pub fn open(file: &[u8], configured: &[IpAddr]) -> Result<NodeList, Damage> {
+    read(&String::from_utf8_lossy(file), configured).map_err(Damage)
+}
+
+/// Why a stored list cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Damage(Problem);
+
+impl Damage {
+    /// Where and how the file is damaged, with the remedy.
+    #[must_use]
+    pub fn describe(&self, reader: Reader<'_>) -> String {
+        let Problem { line, what, .. } = &self.0;
+        let directory = reader.state_directory();
         // The remedy is not to copy another node's file. That has the other node's promises, and may name it under a list
         // that this node has left.
         format!(
-            "the stored node list (/var/lib/standin/nodes) is damaged in line {line}: {what}. Make sure that `nodes` in \
-             standin.toml is the same as on the other hosts, run `rm /var/lib/standin/nodes` as root, and restart the daemon. It \
+            "the stored node list ({directory}/nodes) is damaged in line {line}: {what}. Make sure that `nodes` in \
+             standin.toml is the same as on the other hosts, run `rm {directory}/nodes` as root, and restart the daemon. It \
              then gets the list from the other nodes"
         )
-    })
+    }
 }
 
 /// Reads what [`write()`] has written, in any format. Unlike [`open`], it does not mark a list without a

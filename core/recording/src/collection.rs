@@ -84,7 +84,7 @@ pub struct Catalogue {
 pub struct Event {
     /// Microseconds since 1970.
     pub at: i64,
-    /// In a few words.
+    /// An [encoded](crate::mark::Mark::encode) mark.
     pub cause: String,
 }
 

@@ -1,4 +1,4 @@
-//! Decisions as they are recorded: for each its kind, and a digest of all of it that is not redacted text.
+//! Decisions as they are recorded: for each its kind, and a digest of all of it that is neither redacted text nor a sentence.
 //!
 //! The decisions on one input are its effects, then its datagrams, then the end of the lease with the next deadline.
 //! The digests of datagrams and log events are read from other builds' recordings, so they must not change.
@@ -14,6 +14,9 @@ use crate::record::checksum;
 
 /// A kind, and 32 bits of the digest.
 const SIZE: usize = 5;
+
+/// The log events whose hashed fields are sentences. Only their kind counts, although 0.8.0 has recorded a digest of the words.
+const WORDED_EVENTS: [&str; 3] = ["start-refused", "route-failed", "restart-needed"];
 
 /// The first byte of a decision.
 #[derive(Clone, Copy)]
@@ -117,8 +120,21 @@ pub(crate) fn subject_digest(words: &[u64]) -> u32 {
 /// The position of the first decision that differs.
 #[must_use]
 pub fn first_difference(one: &[u8], other: &[u8]) -> Option<usize> {
-    (one != other)
-        .then(|| one.chunks(SIZE).zip(other.chunks(SIZE)).take_while(|(one, other)| one == other).count())
+    let pairs = one.chunks(SIZE).zip(other.chunks(SIZE));
+    let equal = pairs.take_while(|(one, other)| compared(one) == compared(other)).count();
+    (equal * SIZE < one.len().max(other.len())).then_some(equal)
+}
+
+/// The bytes of a decision that a replay must repeat.
+fn compared(decision: &[u8]) -> &[u8] {
+    match *decision {
+        [kind, event, ..] if kind == Kind::Notice as u8 && is_worded(event.into()) => &decision[..2],
+        _ => decision,
+    }
+}
+
+fn is_worded(kind_of_notice: usize) -> bool {
+    Notice::KINDS.get(kind_of_notice).is_some_and(|name| WORDED_EVENTS.contains(name))
 }
 
 /// What is known of the decision at a position.
@@ -157,7 +173,9 @@ impl Digest {
 
     /// The lowest byte that is recorded is the notice's kind.
     fn notice(mut self, notice: &Notice) -> Self {
-        notice.words(&mut |word| self = self.add(word));
+        if !is_worded(notice.kind()) {
+            notice.words(&mut |word| self = self.add(word));
+        }
         Self(self.0 & !(0xff << 32) | (notice.kind() as u64 & 0xff) << 32)
     }
 
@@ -179,7 +197,8 @@ impl Digest {
             }
             Job::RecordMoves(moves) => moves.iter().fold(self.add(4), |sum, one| {
                 let nodes = [one.from_address, one.to_address].into_iter().flatten();
-                let sum = nodes.fold(sum.address(one.address), Self::address).bytes(one.cause.as_bytes());
+                let sum =
+                    nodes.fold(sum.address(one.address), Self::address).bytes(one.cause.as_str().as_bytes());
                 sum.add(one.downtime.map_or(0, |time| time.0))
             }),
             Job::Respond(id, response) => {
@@ -207,5 +226,34 @@ impl Digest {
             }
             other => self.bytes(&serde_json::to_vec(other).unwrap_or_default()),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn log_decision(name: &str, digest: u8) -> [u8; SIZE] {
+        let event = Notice::KINDS.iter().position(|kind| *kind == name).unwrap();
+        [Kind::Notice as u8, event as u8, digest, 0, 0]
+    }
+
+    #[test]
+    fn the_words_of_a_log_event_are_not_compared() {
+        for name in WORDED_EVENTS {
+            assert_eq!(first_difference(&log_decision(name, 1), &log_decision(name, 2)), None);
+        }
+    }
+
+    #[test]
+    fn the_subject_of_a_log_event_is_compared() {
+        assert_eq!(first_difference(&log_decision("taken", 1), &log_decision("taken", 2)), Some(0));
+    }
+
+    #[test]
+    fn a_missing_decision_is_a_difference() {
+        let taken = log_decision("taken", 1);
+
+        assert_eq!(first_difference(&[taken, taken].concat(), &taken), Some(1));
     }
 }

@@ -7,6 +7,8 @@
 //! | [`encoder`], [`decisions`] | from the machine's inputs and effects to records |
 //! | [`player`] | from records back to a running machine; snapshots |
 //! | [`events`] | what happened, in an encoding that does not depend on the build |
+//! | [`mark`] | why a time is an incident |
+//! | `frozen_text` | the codec for marks, and for what earlier releases have recorded only as text |
 //! | [`ring`] | the file in `/run` |
 //! | [`mod@file`] | stored and collected files, and what is wrong with them |
 //! | [`collection`] | the messages with which a node fetches another's recordings |
@@ -17,6 +19,8 @@ pub mod decisions;
 pub mod encoder;
 pub mod events;
 pub mod file;
+mod frozen_text;
+pub mod mark;
 pub mod player;
 pub mod record;
 pub mod ring;

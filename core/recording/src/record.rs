@@ -51,7 +51,7 @@ pub enum Record<'a> {
     Input { at: u64, json: &'a str },
     /// What the machine has decided on the input before.
     Decisions(#[serde(serialize_with = "as_bytes")] &'a [u8]),
-    /// Something has happened that makes this time an incident.
+    /// Something has happened that makes this time an incident. `cause` is an [encoded](crate::mark::Mark::encode) mark.
     Mark { at: u64, cause: &'a str },
     /// The file was complete here. `crashed`: the daemon has ended here, and not in order.
     End { crashed: bool },

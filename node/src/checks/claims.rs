@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use standin_cluster::ProgramProbe;
 
 use super::programs::{is_runnable, program, shell_accepts};
+use crate::config::file::finding::Finding;
 use crate::config::host::{Host, share_network};
 use crate::config::{Address, ClusterFile};
 
@@ -24,31 +25,30 @@ pub(crate) fn script(claim: &ProgramProbe) -> String {
 
 impl ClusterFile {
     /// Claims that cannot run here, a line each: `4: …`, with the line of the file. Blocks.
-    pub(crate) fn claim_errors(&self) -> Vec<String> {
+    pub(crate) fn claim_errors(&self) -> Vec<Finding> {
         let (mut scripts, mut programs, mut errors) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for Address { public, line, claim, .. } in &self.addresses {
             let Some(claim) = claim else { continue };
             let (script, address) = (script(claim), public.address);
             if scripts.insert(script.clone()) && !shell_accepts(&["-n", "-c", &script]) {
-                errors.push(format!(
-                    "{line}: the claim of {address} has a syntax error (expected a command that the action can be \
-                     appended to, or one that reads `$1`)"
-                ));
+                let finding = Finding::new(*line, format!("the claim of {address} has a syntax error"));
+                errors.push(
+                    finding.expecting("a command that the action can be appended to, or one that reads `$1`"),
+                );
             } else if let Some(program) = program(claim)
                 && programs.insert(program)
                 && !is_runnable(program)
             {
-                errors.push(format!(
-                    "{line}: the claim of {address} runs {program}, which is missing here or not executable \
-                     (expected the absolute path of a program)"
-                ));
+                let what =
+                    format!("the claim of {address} runs {program}, which is missing here or not executable");
+                errors.push(Finding::new(*line, what).expecting("the absolute path of a program"));
             }
         }
         errors
     }
 
     /// Claimed addresses whose prefix would make this host look for their neighbours on its link, in the same form.
-    pub(crate) fn claim_warnings(&self, host: &Host) -> Vec<String> {
+    pub(crate) fn claim_warnings(&self, host: &Host) -> Vec<Finding> {
         let floating: BTreeSet<IpAddr> = self.addresses.iter().map(|one| one.public.address).collect();
         let warning = |Address { public, line, claim, .. }: &Address| {
             let (address, bits) = (public.address, public.bits);
@@ -56,10 +56,10 @@ impl ClusterFile {
             let is_local =
                 |(own, bits): (&IpAddr, &u8)| !floating.contains(own) && share_network(address, *own, *bits);
             (claim.is_some() && bits != alone && !host.bits.iter().any(is_local)).then(|| {
-                format!(
-                    "{line}: {address}/{bits} is in no network of this host, so its holder cannot reach the rest of \
-                     that prefix (expected {address}/{alone} for an address that a provider routes)"
-                )
+                let what = format!(
+                    "{address}/{bits} is in no network of this host, so its holder cannot reach the rest of that prefix"
+                );
+                Finding::new(*line, what).expecting(format!("{address}/{alone} for an address that a provider routes"))
             })
         };
         self.first_addresses().filter_map(warning).collect()
@@ -88,6 +88,7 @@ mod tests {
             ("'case $1 in *) ;; esac'", None),
         ] {
             let errors = file("192.0.2.1/32", &format!("claim = {claim}")).unwrap().claim_errors();
+            let errors: Vec<_> = errors.iter().map(ToString::to_string).collect();
             assert!(
                 errors.len() == error.iter().len() && errors.concat().contains(error.unwrap_or("")),
                 "{claim}: {errors:?}"

@@ -2,9 +2,12 @@
 //!
 //! All nodes show these texts, so they name files and never quote them.
 
+mod hindrance;
+
 use std::fs;
 use std::path::Path;
 
+pub(crate) use self::hindrance::Hindrance;
 use super::unsafe_files;
 use crate::config::ClusterFile;
 use crate::config::file::host::Host;
@@ -12,12 +15,6 @@ use crate::config::file::sources::Sources;
 use crate::net::fence::packet_fence;
 use crate::os::instance;
 use crate::runtime::cluster_key::{Key, Label, key_file};
-
-/// A part of the text for a key file that has none of the active keys. Never reword this or the next: the status has
-/// only the text, in which `apply` and `check` of every release look for them.
-pub(crate) const KEY_REPLACED: &str = "has none of the keys that its daemon uses";
-/// A part of the text for a service that does not start at boot.
-pub(crate) const NOT_ENABLED: &str = "is not enabled";
 
 /// Where `systemctl enable` and packages link the units that a target starts.
 const UNIT_DIRECTORIES: [&str; 3] = ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
@@ -44,12 +41,7 @@ pub(crate) fn of_replaced_key(path: &Path, active: &[Label]) -> Option<String> {
     let secrets = key_file::secrets_of_any_mode(path);
     let is_active = |secret| active.contains(&Key::new(secret).label);
     let is_replaced = !secrets.is_empty() && !secrets.iter().any(is_active);
-    is_replaced.then(|| {
-        format!(
-            "{} {KEY_REPLACED}; copy the cluster's key there, or run `standin apply` on another host",
-            path.display()
-        )
-    })
+    is_replaced.then(|| Hindrance::KeyReplaced { file: path.display().to_string() }.encode())
 }
 
 /// Whether a start would refuse the key file. Blocks.
@@ -65,7 +57,7 @@ pub(crate) fn of_service() -> Option<String> {
     let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
     let is_own = groups.lines().any(|line| line.ends_with(&format!("/{unit}")));
     (is_own && !is_enabled(&unit, &UNIT_DIRECTORIES))
-        .then(|| format!("{unit} {NOT_ENABLED}; run `systemctl enable {}` there", instance::unit()))
+        .then(|| Hindrance::NotEnabled { service: instance::unit() }.encode())
 }
 
 fn is_enabled(unit: &str, directories: &[impl AsRef<Path>]) -> bool {
@@ -103,7 +95,8 @@ mod tests {
         assert_eq!(of_key(&path), None);
         assert_eq!(of_replaced_key(&path, &active), None);
         key_file::make(&path, Existing::Replaced).unwrap();
-        assert!(of_replaced_key(&path, &active).unwrap().contains(KEY_REPLACED));
+        let replaced = Hindrance::KeyReplaced { file: path.display().to_string() };
+        assert_eq!(of_replaced_key(&path, &active), Some(replaced.encode()));
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
         assert!(of_key(&path).unwrap().contains("not private"));
         assert!(of_replaced_key(&path, &active).is_some());

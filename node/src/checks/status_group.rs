@@ -3,6 +3,7 @@
 use nix::unistd::Group;
 
 use crate::config::ClusterFile;
+use crate::os::instance;
 
 impl ClusterFile {
     /// What is wrong with `status-group` on this host.
@@ -13,8 +14,9 @@ impl ClusterFile {
 
     pub(crate) fn find_status_group(&self) -> Result<Option<Group>, String> {
         let Some(name) = &self.status_group else { return Ok(None) };
-        Group::from_name(name).ok().flatten().map(Some).ok_or_else(|| format!(
-"`status-group`: there is no group {name} here, so only root can run `standin status` (`groupadd {name}`)"
-))
+        Group::from_name(name).ok().flatten().map(Some).ok_or_else(|| {
+            let status = instance::command("status");
+            format!("`status-group`: there is no group {name} here, so only root can run {status} (`groupadd {name}`)")
+        })
     }
 }

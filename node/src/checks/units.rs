@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use standin_cluster::dead_service::{Answers, Related, Service, Unit};
-use standin_cluster::{CommandEnd, Done};
+use standin_cluster::{CommandEnd, Done, Private};
 
 pub(crate) use self::findings::WatchedUnit;
 use self::properties::SHOW;
@@ -86,7 +86,8 @@ pub(crate) async fn start(launcher: Launcher, unit: String) -> Done {
     }
     // The last line only refers to the journal.
     let cause = ended.output.lines().find(|line| line.starts_with("Job for") || line.starts_with("Failed"));
-    Done::Command(ended.end, cause.map_or(ended.line, |line| line.replace(char::is_control, " ")))
+    let line = cause.map_or(ended.line, |line| line.replace(char::is_control, " "));
+    Done::Command(ended.end, Private::new(line))
 }
 
 pub(crate) async fn stop(launcher: Launcher, unit: String, is_exiting: bool) -> Done {
@@ -96,7 +97,7 @@ pub(crate) async fn stop(launcher: Launcher, unit: String, is_exiting: bool) -> 
         launcher.run(stopping(BEGIN_STOP, &unit, QUERY_TIMEOUT)).await;
     }
     let ended = launcher.run(stopping(if is_exiting { STOP_ALONE } else { STOP }, &unit, JOB_TIMEOUT)).await;
-    Done::Command(ended.end, ended.line)
+    Done::Command(ended.end, Private::new(ended.line))
 }
 
 /// What systemd says about these units; nothing if it does not answer.

@@ -8,6 +8,7 @@ use standin_cluster::{AddressStatus, ClaimState, Response, Status};
 use super::client::Client;
 use super::failure::Outcome;
 use super::nodes;
+use crate::os::instance;
 
 /// A move that fails later than this may only have outlasted the control server's timeout.
 const LATE_ANSWER: Duration = Duration::from_secs(25);
@@ -18,7 +19,8 @@ const CLAIM_MAX: Duration = Duration::from_secs(600);
 pub(super) fn note(status: &Status, address: &AddressStatus) -> Option<String> {
     let claim = address.claim.as_ref()?;
     let node = nodes::name(status, claim.node?);
-    Some(match (claim.state == ClaimState::Verified, &claim.problem) {
+    let problem = claim.problem.as_ref().map(|problem| problem.show(instance::operator()));
+    Some(match (claim.state == ClaimState::Verified, problem) {
         (true, None) => "claim verified".to_owned(),
         (true, Some(problem)) => format!("claim cannot be verified now: {problem}"),
         (false, None) => format!("claiming on node {node}"),

@@ -96,7 +96,7 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
     if as_json {
         let mut object = json!({
             "node": number, "drained": true, "seconds": seconds, "moved": moved, "kept": kept,
-            "unserved": unserved, "risks": now.risks(),
+            "unserved": unserved, "risks": nodes::risks(&now),
         });
         if now.config_file.is_some() {
             object["unavailable"] = json!(Vec::from_iter(now.unavailable()));
@@ -116,12 +116,12 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
     let short = nodes::short(&now, number);
     let until = match seconds {
         Some(seconds) => format!("for {}", rounded_up(seconds)),
-        None => format!("until `standin undrain {short}`"),
+        None => format!("until {}", instance::command(format_args!("undrain {short}"))),
     };
     let restarts = if persists { ", also across restarts" } else { "" };
     table::say(format_args!("Node {name} is drained {until}{restarts}."));
     for address in other_unserved(&now) {
-        table::say(format_args!("{address} is NOT SERVED: see `standin status`"));
+        table::say(format_args!("{address} is NOT SERVED: see {}", instance::command("status")));
     }
     print_holders(&now, &moved);
     if let Some(why) = not_stored {
@@ -230,7 +230,7 @@ fn undo(client: &mut Client, failed: &Status, node: &NodeStatus, moved: &[IpAddr
         let object = json!({
             "node": number, "drained": false, "undone": true, "seconds": null, "moved": moved, "kept": kept,
             "unserved": Vec::from_iter(now.unserved()), "unavailable": Vec::from_iter(now.unavailable()),
-            "risks": now.risks(),
+            "risks": nodes::risks(&now),
         });
         table::print_json(nodes::with_names(&now, &["node"], object));
     } else {
@@ -245,7 +245,11 @@ fn undo(client: &mut Client, failed: &Status, node: &NodeStatus, moved: &[IpAddr
                 Warning::UnitFailed { .. } | Warning::CheckDown { .. } | Warning::CheckDownEverywhere { .. }
             )
         };
-        failed.warnings.iter().filter(is_cause).for_each(|one| table::item(format_args!("Problem: {one}.")));
+        failed
+            .warnings
+            .iter()
+            .filter(is_cause)
+            .for_each(|one| table::item(format_args!("Problem: {}.", one.describe(instance::operator()))));
         print_holders(&now, moved);
     }
     Ok(well_if(false))
@@ -299,13 +303,14 @@ pub(crate) fn undrain(client: &mut Client, named: Option<&str>, as_json: bool) -
     })?;
     let serves: Vec<_> = now.served_by(number).collect();
     let ineligible = now.node(number).filter(|node| !nodes::is_eligible(node));
-    let problems = ineligible.map(|node| nodes::problems(&now, node)).unwrap_or_default();
+    let problems =
+        ineligible.map(|node| nodes::problems(&now, node, instance::operator())).unwrap_or_default();
     if as_json {
         table::print_json(nodes::with_names(
             &before,
             &["node"],
             json!({
-                "node": number, "drained": false, "serves": serves, "problems": problems, "risks": now.risks(),
+                "node": number, "drained": false, "serves": serves, "problems": problems, "risks": nodes::risks(&now),
             }),
         ));
     } else if node.witness {

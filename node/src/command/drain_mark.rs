@@ -35,7 +35,8 @@ pub(super) fn store(seconds: Option<u32>, as_json: bool) -> Outcome {
         let limit =
             seconds.map(|seconds| format!("for {} from now or ", rounded_up(seconds))).unwrap_or_default();
         table::say(format_args!(
-            "No daemon runs here. It will start drained, {limit}until `standin undrain`."
+            "No daemon runs here. It will start drained, {limit}until {}.",
+            instance::command("undrain")
         ));
     }
     Ok(WELL)

@@ -12,6 +12,7 @@ use super::failure::{Failure, Outcome, well_if};
 use super::terminal::confirm;
 use super::{nodes, table};
 use crate::config::words::joined;
+use crate::os::instance;
 use crate::report::forced_quorum;
 
 /// How long the survivors may take to elect a leader, and then to acquire the addresses.
@@ -100,7 +101,7 @@ fn report(status: &Status, was_forced: bool, as_json: bool) {
             "voters": Vec::from_iter(voters().map(|node| node.number)),
             "unserved": Vec::from_iter(status.unserved()),
             "stored": is_stored,
-            "troubles": Vec::from_iter(status.warnings.iter().map(Warning::to_string)),
+            "troubles": Vec::from_iter(status.warnings.iter().map(|warning| warning.describe(instance::operator()))),
         }));
     }
     let done = if was_forced { "The quorum was forced already" } else { "The quorum is forced" };
@@ -110,11 +111,13 @@ fn report(status: &Status, was_forced: bool, as_json: bool) {
             Some(node) => {
                 table::say(format_args!("{} is served by node {}", one.address, nodes::name(status, node)));
             }
-            None => table::say(format_args!("{} is NOT SERVED: see `standin status`", one.address)),
+            None => {
+                table::say(format_args!("{} is NOT SERVED: see {}", one.address, instance::command("status")))
+            }
         }
     }
     if let Some(warning) = forced_quorum(status) {
-        table::say(format_args!("Note: {warning}."));
+        table::say(format_args!("Note: {}.", warning.describe(instance::operator())));
     }
     if !is_stored {
         table::say(

@@ -11,14 +11,16 @@ use serde_json::{Value, json};
 use standin_core::text::parse_duration;
 use standin_recording::collection::{Catalogue, Query};
 use standin_recording::file::{SIZE_MAX, begin, parts};
+use standin_recording::mark::Mark;
 use standin_recording::record::{Collection, Record};
 use standin_recording::{printable, utc};
 
 use super::failure::{Failure, Outcome, WELL};
 use super::incident_sources::{Source, ask_all, sources};
-use super::incident_words::{Cause, Names, describe};
+use super::incident_words::{Marked, Names, describe};
 use super::table::{print, print_json, say};
 use crate::config::words::joined;
+use crate::os::instance;
 use crate::recorder::relay::unix_now;
 use crate::recorder::{AFTER, BEFORE};
 
@@ -59,7 +61,7 @@ struct Incident {
     first: i64,
     last: i64,
     /// In the order of time.
-    causes: Vec<Cause>,
+    causes: Vec<Marked>,
     description: String,
 }
 
@@ -97,7 +99,7 @@ impl Survey {
                 (event.at.saturating_sub(*ahead).max(0), printable(&event.cause), source.name.clone())
             }));
         }
-        let names = sources.iter().filter_map(|it| Some((it.node?.to_string(), it.name.clone()))).collect();
+        let names = sources.iter().filter_map(|it| Some((it.node?, it.name.clone()))).collect();
         Ok(Self { sources, answers, incidents: group(events, &names) })
     }
 
@@ -191,7 +193,7 @@ impl Survey {
             let none = "no incident has been recorded (`--last 5m` saves the most recent time)";
             return self.incidents.last().ok_or_else(|| Failure::refused(none));
         };
-        let expected = "(expected an ID that `standin incident list` shows)";
+        let expected = format!("(expected an ID that {} shows)", instance::command("incident list"));
         let time = time_of(id)
             .ok_or_else(|| Failure::usage(format!("{id:?} is not an incident's ID {expected}")))?;
         let is_near =
@@ -212,7 +214,9 @@ impl Incident {
         let causes: Vec<_> = self
             .causes
             .iter()
-            .map(|(cause, nodes)| json!({ "cause": cause, "seen_by": Vec::from_iter(nodes.keys()) }))
+            .map(|Marked { trigger, by }| {
+                json!({ "cause": trigger.to_string(), "seen_by": Vec::from_iter(by.keys()) })
+            })
             .collect();
         json!({
             "id": self.id(), "time": time(self.first), "until": time(self.last), "causes": causes,
@@ -228,27 +232,22 @@ fn time_of(id: &str) -> Option<i64> {
     Some(humantime::parse_rfc3339(&text).ok()?.duration_since(std::time::UNIX_EPOCH).ok()?.as_micros() as i64)
 }
 
-/// Makes incidents of events, each of which is a time, a mark and a node.
+/// Makes incidents of events, each of which is a time, an encoded mark and a node.
 fn group(mut events: Vec<(i64, String, String)>, names: &Names) -> Vec<Incident> {
     events.sort();
     let (mut incidents, mut places) = (Vec::<Incident>::new(), BTreeMap::new());
     for (at, mark, node) in events {
-        let (cause, details) =
-            mark.strip_suffix(')').and_then(|it| it.split_once(" (")).unwrap_or((&mark, ""));
+        let Mark { trigger, details } = Mark::decode(&mark);
         if incidents.last().is_none_or(|open| at - open.last > GAP_MAX || at - open.first > LENGTH_MAX) {
             incidents.push(Incident { first: at, last: at, causes: Vec::new(), description: String::new() });
             places.clear();
         }
         let open = incidents.last_mut().expect("there is one by now");
-        let place = *places.entry(cause.to_owned()).or_insert_with(|| {
-            open.causes.push((cause.to_owned(), BTreeMap::new()));
+        let place = *places.entry(trigger.clone()).or_insert_with(|| {
+            open.causes.push(Marked { trigger, by: BTreeMap::new() });
             open.causes.len() - 1
         });
-        open.causes[place]
-            .1
-            .entry(node)
-            .or_default()
-            .extend(details.split_terminator("; ").map(String::from));
+        open.causes[place].by.entry(node).or_default().extend(details);
         open.last = at;
     }
     incidents.iter_mut().for_each(|one| one.description = describe(&one.causes, names));
@@ -273,18 +272,20 @@ fn create_private(path: &Path) -> std::io::Result<File> {
 mod tests {
     use super::*;
 
+    fn names() -> Names {
+        (1..).zip(["a", "b", "c"]).map(|(host, name)| ([10, 0, 0, host].into(), name.into())).collect()
+    }
+
     #[test]
     fn events_that_are_close_in_time_are_one_incident() {
         let events = [
-            (100, "node c lost", "a"),
+            (100, "node 10.0.0.3 lost", "a"),
             (101, "lease lapsed", "c"),
-            (105, "node c lost", "b"),
+            (105, "node 10.0.0.3 lost", "b"),
             (120, "daemon crashed", "b"),
         ];
-        let incidents = group(
-            events.map(|(at, cause, node)| (at * SECOND, cause.into(), node.into())).into(),
-            &Names::new(),
-        );
+        let incidents =
+            group(events.map(|(at, cause, node)| (at * SECOND, cause.into(), node.into())).into(), &names());
         let rows: Vec<_> = incidents.iter().map(|one| format!("{} {}", one.id(), one.description)).collect();
         assert_eq!(
             rows,
@@ -297,15 +298,15 @@ mod tests {
     fn a_node_that_is_cut_off_does_not_make_the_others_lost() {
         let marks = [
             ("lease lapsed", "a"),
-            ("node b lost", "a"),
-            ("node c lost", "a"),
+            ("node 10.0.0.2 lost", "a"),
+            ("node 10.0.0.3 lost", "a"),
             ("node 10.0.0.1 lost", "b"),
             ("node 10.0.0.1 lost", "c"),
             ("cable pulled (no link on eth0)", "a"),
         ];
         let described = |count| {
             let events = marks.iter().take(count).map(|&(mark, node)| (0, mark.into(), node.into()));
-            group(events.collect(), &[("10.0.0.1".into(), "a".into())].into()).remove(0).description
+            group(events.collect(), &names()).remove(0).description
         };
         assert_eq!(described(4), "node a cut off; node c lost");
         assert_eq!(described(5), "node a cut off");

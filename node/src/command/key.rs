@@ -4,6 +4,8 @@ use std::path::Path;
 
 use serde_json::json;
 
+use standin_cluster::Suggested;
+
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
 use crate::os::instance;
@@ -31,8 +33,10 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
              `key-file = \"{shown}\"`."
         )),
         Existing::Kept => table::say(format_args!(
-            "{shown} has a new key, and the old one below it. Copy this file to the other nodes and run `standin reload` on \
-             each. Once `standin status` no longer reports a node without it, remove the old line in the same way."
+            "{shown} has a new key, and the old one below it. Copy this file to the other nodes and run {reload} on \
+             each. Once {status} no longer reports a node without it, remove the old line in the same way.",
+            reload = Suggested::elsewhere("reload"),
+            status = instance::command("status")
         )),
     }
     Ok(WELL)

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use crate::os::instance::{self, Instance};
+use crate::os::instance::Instance;
 use crate::os::manual;
 use crate::runtime::cluster_key::key_file::Existing;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -276,7 +276,7 @@ pub fn main() -> ExitCode {
     match run(&arguments) {
         Ok(status) => ExitCode::from(status),
         Err(Failure { status, what }) => {
-            table::error(&instance::in_message(what));
+            table::error(&what);
             ExitCode::from(status)
         }
     }

@@ -10,6 +10,7 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
 use super::{nodes, services, table};
 use crate::config::words::joined;
+use crate::os::instance;
 
 /// How long the status may take to show a move that the daemon has confirmed.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -26,7 +27,10 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         let context = format!("{address} cannot move to node {name}");
         // Without a quorum a node that seems lost may well be running: the daemon says so.
         if !nodes::is_eligible(node) && (node.up || before.majority != Some(false)) {
-            return Err(Failure::refused(format!("{context}: {}", nodes::state(&before, node))));
+            return Err(Failure::refused(format!(
+                "{context}: {}",
+                nodes::state(&before, node, instance::operator())
+            )));
         }
         let start = Instant::now();
         let answer = client.request(&Request::Move { address, node: to }, context);
@@ -68,7 +72,8 @@ pub(super) fn find(status: &Status, address: IpAddr) -> Outcome<&AddressStatus> 
 fn without_service(now: &Status, address: IpAddr, to: u32) -> String {
     let mut on_target =
         now.address(address).into_iter().flat_map(|one| &one.services).filter(|it| it.node == to);
-    let failure = on_target.find_map(|it| Some(format!(" ({}: {})", it.name, it.problem.as_ref()?)));
+    let failure = on_target
+        .find_map(|it| Some(format!(" ({}: {})", it.name, it.problem.as_ref()?.show(instance::operator()))));
     let place = now.holder(address).map_or_else(
         || "not served".to_owned(),
         |node| format!("served by node {}{}", nodes::name(now, node), services::reservation(now, address)),

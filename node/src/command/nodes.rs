@@ -8,7 +8,8 @@ use standin_core::text::nearest;
 use super::failure::{Failure, Outcome};
 use super::table;
 use crate::config::words::joined;
-pub(super) use crate::report::nodes::{name, problems, short, short_state, state, with_names};
+use crate::os::instance;
+pub(super) use crate::report::nodes::{name, problems, short, state, with_names};
 
 /// The node that a command line specifies by its name, its address or its number.
 pub(crate) fn find<'a>(status: &'a Status, named: &str) -> Outcome<&'a NodeStatus> {
@@ -46,5 +47,12 @@ pub(crate) fn is_eligible(node: &NodeStatus) -> bool {
 
 /// Prints what would be down if one more node were lost.
 pub(crate) fn print_risks(status: &Status) {
-    status.risks().iter().for_each(|risk| table::item(format_args!("At risk: {risk}.")));
+    for risk in risks(status) {
+        table::item(format_args!("At risk: {risk}."));
+    }
+}
+
+/// The same, a sentence each.
+pub(super) fn risks(status: &Status) -> Vec<String> {
+    status.risks().iter().map(|risk| risk.describe(instance::operator())).collect()
 }

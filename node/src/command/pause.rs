@@ -6,6 +6,7 @@ use standin_cluster::{Request, rounded_up};
 use super::client::Client;
 use super::failure::{Outcome, WELL};
 use super::{nodes, table};
+use crate::os::instance;
 use crate::report::is_paused;
 
 /// Pauses the cluster for so many seconds, or until it is resumed.
@@ -15,8 +16,10 @@ pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, as_json: bool) ->
     if as_json {
         table::print_json(json!({ "paused": true, "was_paused": is_paused(&before), "seconds": seconds }));
     } else {
-        let until =
-            seconds.map_or_else(|| "until `standin resume`".into(), |all| format!("for {}", rounded_up(all)));
+        let until = seconds.map_or_else(
+            || format!("until {}", instance::command("resume")),
+            |all| format!("for {}", rounded_up(all)),
+        );
         table::say(format_args!(
             "The cluster is paused {until}: checks and failback move no addresses. A lost host still fails over."
         ));
@@ -33,7 +36,11 @@ pub(crate) fn resume(client: &mut Client, as_json: bool) -> Outcome {
     } else if is_paused(&before) {
         table::say("The pause is over: checks and failback move addresses again.");
         for node in before.nodes.iter().filter(|node| node.healthy == Some(false)) {
-            table::say(format_args!("Node {} is {}.", node.name(), nodes::state(&before, node)));
+            table::say(format_args!(
+                "Node {} is {}.",
+                node.name(),
+                nodes::state(&before, node, instance::operator())
+            ));
         }
     } else {
         table::say("The cluster was not paused.");

@@ -84,7 +84,8 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     let removed: Vec<_> = running.iter().filter(|node| !config.nodes.contains(node)).collect();
     let mut restart = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
     if let Some(change) = renumbering {
-        restart.push(change.refusal(&running, &config).unwrap_or_else(|| change.to_string()));
+        restart
+            .push(change.refusal(&running, &config).unwrap_or_else(|| change.describe(instance::operator())));
     }
     let restart = (!restart.is_empty()).then(|| restart.join("; "));
     let held = |holders: &Holders, address: &IpAddr| holders.get(address).copied().flatten();
@@ -191,7 +192,9 @@ pub(super) fn add_wait(object: &mut serde_json::Value, wait: PlannedWait) {
 fn print_waits(waits: &BTreeMap<IpAddr, PlannedWait>) {
     for wait in BTreeSet::from_iter(waits.values().copied()) {
         let words = match wait {
-            PlannedWait::Resume => "waits for `standin resume`, because the cluster is paused".into(),
+            PlannedWait::Resume => {
+                format!("waits for {}, because the cluster is paused", instance::command("resume"))
+            }
             PlannedWait::ReturnHomeAfter(Some(seconds)) => {
                 format!("waits for {} (`return-home-after`)", rounded_up(seconds))
             }

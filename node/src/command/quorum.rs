@@ -28,7 +28,7 @@ pub(super) fn needs(status: &Status, node: &NodeStatus, also_stops: impl Fn(&Nod
         can_vote && matches!(risk, Risk::NoSpareVote { .. })
             || matches!(risk, Risk::QuorumDependsOn { node: it } if it.number == node.number)
     };
-    2 * voters().filter(stays).count() <= voters().count() || status.typed_risks().iter().any(is_needed)
+    2 * voters().filter(stays).count() <= voters().count() || status.risks().iter().any(is_needed)
 }
 
 /// `standin stop-ends-quorum`, which a package asks before it restarts the daemon.

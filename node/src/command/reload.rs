@@ -11,6 +11,7 @@ use super::failure::{CONFIG, Failure, Outcome, well_if};
 use super::read_timeout::read_config;
 use super::{nodes, services, table};
 use crate::config::host::Host;
+use crate::os::instance;
 use crate::report::node_lists;
 use crate::state_files::last_reload::pending_renumbering;
 
@@ -50,7 +51,7 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         }
         if !failing.is_empty() {
             object["failing_checks"] =
-                failing.iter().map(|check| json!({ "name": check.name, "failure": check.failure })).collect();
+                failing.iter().map(|check| json!({ "name": check.name, "failure": check.failure.show(instance::operator()) })).collect();
         }
         if !stopping.is_empty() {
             object["units_stopped"] = json!(stopping);
@@ -128,6 +129,7 @@ fn newly_failing(before: &Status, after: &Status) -> Vec<CheckStatus> {
 }
 
 fn warning(CheckStatus { name, failure, for_addresses, serves_last, .. }: &CheckStatus) -> String {
+    let failure = failure.show(instance::operator());
     let effect = match (for_addresses, serves_last) {
         (true, _) => "That affects the addresses that name it",
         (false, true) => "This host serves only what no other can",

@@ -10,7 +10,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::failure::{OUT, WELL};
 use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
-use crate::os::instance;
 pub(super) use crate::report::times::{moment, timestamp_of};
 
 /// Whether the command has nothing to do but print.
@@ -44,7 +43,7 @@ pub(crate) fn print<const N: usize>(titles: [&str; N], rows: impl Iterator<Item 
 
 /// The same in wrapped lines.
 pub(crate) fn print_wrapped<const N: usize>(titles: [&str; N], rows: impl Iterator<Item = [String; N]>) {
-    let rows = once(titles.map(str::to_owned)).chain(rows.map(|row| row.map(instance::in_commands)));
+    let rows = once(titles.map(str::to_owned)).chain(rows);
     write_lines(&wrap::table(&Vec::from_iter(rows)));
 }
 
@@ -63,14 +62,14 @@ pub(super) fn print_with_causes<'a, const N: usize>(
 /// Indented lines that explain the one before; none for an empty text.
 pub(super) fn cause(text: &str) {
     if !text.is_empty() {
-        write_lines(&wrap::lines(&instance::in_commands(format!("  {text}")), 4, Break::Word));
+        write_lines(&wrap::lines(&format!("  {text}"), 4, Break::Word));
     }
 }
 
 /// Wrapped text that may begin with spaces. Its further lines are indented by two more.
 pub(super) fn indented(text: &str) {
     let indent = text.len() - text.trim_start().len() + 2;
-    write_lines(&wrap::lines(&instance::in_commands(text.into()), indent, Break::Word));
+    write_lines(&wrap::lines(text, indent, Break::Word));
 }
 
 /// One JSON object on a line of its own, with the version of its form.
@@ -81,17 +80,17 @@ pub(crate) fn print_json(mut object: serde_json::Value) {
 
 /// Prints wrapped text. A command in backticks stays on one line.
 pub(crate) fn paragraph(text: &str) {
-    write_lines(&wrap::lines(&instance::in_commands(text.into()), 0, Break::Word));
+    write_lines(&wrap::lines(text, 0, Break::Word));
 }
 
 /// Prints one of several statements in wrapped lines. Its further lines are indented.
 pub(crate) fn item(text: impl Display) {
-    write_lines(&wrap::lines(&instance::in_commands(text.to_string()), 2, Break::Clause));
+    write_lines(&wrap::lines(&text.to_string(), 2, Break::Clause));
 }
 
 /// An [`item`] that begins with a coloured label and a colon.
 pub(super) fn labelled(label: &str, colour: Colour, text: impl Display) {
-    let mut lines = wrap::lines(&instance::in_commands(format!("{label}: {text}")), 2, Break::Word);
+    let mut lines = wrap::lines(&format!("{label}: {text}"), 2, Break::Word);
     lines[0] = lines[0].replacen(label, &terminal::paint(label, colour), 1);
     write_lines(&lines);
 }
@@ -113,7 +112,7 @@ pub(super) fn error(text: &str) {
 
 /// A line. Its reader may go away (`| head`), which is no error.
 pub(crate) fn say(line: impl Display) {
-    write_lines(&[instance::in_commands(line.to_string())]);
+    write_lines(&[line.to_string()]);
 }
 
 fn write_lines(lines: &[String]) {

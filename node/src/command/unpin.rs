@@ -11,6 +11,7 @@ use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
 use super::{nodes, pins, table};
 use crate::config;
+use crate::os::instance;
 use crate::report::is_paused;
 
 /// The command's arguments.
@@ -40,7 +41,10 @@ pub(crate) fn unpin(client: &mut Client, arguments: &Unpin, as_json: bool) -> Ou
     let refused = |what| Failure::refused(format!("nothing was unpinned: {what}"));
     pins::require_support(&before).map_err(|failure| refused(failure.what))?;
     if !before.knows_holders() {
-        return Err(refused("this node cannot know who serves the addresses; see `standin status`".into()));
+        return Err(refused(format!(
+            "this node cannot know who serves the addresses; see {}",
+            instance::command("status")
+        )));
     }
     // The target of a move that is under way has a pin too, which the status does not show yet.
     let is_moving =
@@ -118,7 +122,7 @@ fn print(before: &Status, unpinned: &[IpAddr], failbacks: &Failbacks, is_exact: 
     failbacks.iter().for_each(|(address, failback)| alike.entry(*failback).or_default().push(*address));
     for ((target, wait), addresses) in alike {
         let when = match wait {
-            Some(PlannedWait::Resume) => " after `standin resume`".into(),
+            Some(PlannedWait::Resume) => format!(" after {}", instance::command("resume")),
             Some(PlannedWait::ReturnHomeAfter(Some(seconds))) => {
                 format!(" in {} (`return-home-after`)", rounded_up(seconds))
             }

@@ -13,9 +13,10 @@ use super::failure::Outcome;
 use super::status::last_moves::ShownMove;
 use super::{nodes, table};
 use crate::config::words::counted;
+use crate::os::instance;
 use crate::os::log::timestamp;
 use crate::report::is_paused;
-use crate::report::nodes::{address_checks, check_state};
+use crate::report::nodes::{address_checks, check_state, problems, state};
 use crate::report::verdict::lacking;
 
 /// How often a daemon that has gone away is tried again.
@@ -100,9 +101,11 @@ fn changes(before: &Status, now: &Status) -> Vec<Change> {
             (node.up, node.healthy, Vec::from_iter(node.problems.iter().map(discriminant)))
         };
         if was.map(kinds) != Some(kinds(node)) {
-            let object =
-                json!({ "kind": "node", "node": node.number, "problems": nodes::problems(now, node) });
-            changes.push(Change(object, format!("node {}: {}", node.name(), nodes::state(now, node))));
+            let object = json!({ "kind": "node", "node": node.number, "problems": problems(now, node, instance::operator()) });
+            changes.push(Change(
+                object,
+                format!("node {}: {}", node.name(), state(now, node, instance::operator())),
+            ));
         }
         changes.extend(check_changes(was, node));
         if now.leader == Some(node.number) && before.leader != now.leader {
@@ -151,7 +154,8 @@ fn check_changes(was: Option<&NodeStatus>, node: &NodeStatus) -> impl Iterator<I
         let object = json!({
             "kind": "check", "node": node.number, "check": check.name, "up": check.up, "failure": check.failure,
         });
-        Change(object, format!("check {} on node {} is {}", check.name, node.name(), check_state(check)))
+        let state = check_state(check, instance::operator());
+        Change(object, format!("check {} on node {} is {state}", check.name, node.name()))
     })
 }
 
@@ -160,7 +164,7 @@ fn reasons(before: &Status, now: &Status) -> impl Iterator<Item = Change> {
     now.addresses.iter().filter_map(|one| {
         let earlier = before.address(one.address).and_then(ShownMove::of);
         let last = ShownMove::of(one).filter(|last| Some(last) != earlier.as_ref())?;
-        let object = json!({ "kind": "reason", "address": one.address, "last_move": last });
+        let object = json!({ "kind": "reason", "address": one.address, "last_move": last.to_json() });
         Some(Change(object, format!("last move of {}: {}", one.address, last.describe(now))))
     })
 }

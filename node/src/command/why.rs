@@ -14,6 +14,7 @@ use super::client::{Client, sockets};
 use super::failure::{Failure, Outcome, well_if};
 use super::read_timeout::read_within;
 use super::{nodes, services, table, terminal};
+use crate::os::instance;
 use crate::runtime::moves_file::{KEPT, Record, read_records, settled};
 
 /// Moves that are shown.
@@ -163,7 +164,7 @@ fn to_json(cluster: Option<&Status>, address: IpAddr, moves: &[Record]) -> Value
         let ends = [("from", one.from_address), ("to", one.to_address)];
         let fields: Vec<_> =
             ends.iter().filter(|(_, host)| is_member(*host)).map(|(field, _)| *field).collect();
-        nodes::with_names(known, &fields, json!(one))
+        nodes::with_names(known, &fields, one.to_json(instance::operator()))
     };
     let moves: Vec<_> = moves.iter().map(named).collect();
     let object = json!({ "address": address, "node": now.and_then(|now| now.node), "moves": moves });
@@ -254,9 +255,10 @@ fn print(address: IpAddr, cluster: Option<&Status>, node: Option<u32>, moves: &[
         return;
     }
     table::say("");
-    let rows = moves.iter().map(|one| {
+    let causes: Vec<_> = moves.iter().map(|one| one.moved.why.describe(instance::operator())).collect();
+    let rows = moves.iter().zip(&causes).map(|(one, why)| {
         let (from, to) = ends(cluster, one);
-        ([table::moment(&one.moved.time), from, to, downtime(one)], one.moved.why.as_str())
+        ([table::moment(&one.moved.time), from, to, downtime(one)], why.as_str())
     });
     if terminal::is_terminal() {
         table::print_with_causes(["TIME (UTC)", "FROM NODE", "TO NODE", "DOWNTIME"], rows);
@@ -288,6 +290,7 @@ fn print_all(cluster: Option<&Status>, moves: &[Record]) {
         table::say("No move has been recorded.");
     }
     for ((time, (from, to), why), all) in &groups[groups.len().saturating_sub(SHOWN)..] {
+        let why = why.describe(instance::operator());
         let addresses = summarise(all.iter().map(|one| one.moved.address)).unwrap_or_default();
         let longest = all.iter().max_by_key(|one| one.down_seconds.map(|seconds| (seconds * 1e3) as u64));
         let down = longest
@@ -311,13 +314,16 @@ fn print_all(cluster: Option<&Status>, moves: &[Record]) {
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::NodeStatus;
+    use standin_cluster::{Cause, NodeStatus};
 
     use super::*;
 
     fn record(why: &str, stage: MoveStage) -> Record {
         let (time, address) = (String::new(), [192, 0, 2, 1].into());
-        Record { stage, ..Move { time, address, from: Some(0), to: Some(1), why: why.into() }.into() }
+        Record {
+            stage,
+            ..Move { time, address, from: Some(0), to: Some(1), why: Cause::of_stored(why, None) }.into()
+        }
     }
 
     #[test]
@@ -325,7 +331,8 @@ mod tests {
         use MoveStage::{Final, Provisional, Resolved, Withdrawn};
         let stages = [Final, Provisional, Withdrawn, Provisional, Resolved, Provisional, Final, Provisional];
         let records = stages.into_iter().enumerate().map(|(at, stage)| record(&at.to_string(), stage));
-        assert_eq!(settled(records).into_iter().map(|one| one.moved.why).collect::<String>(), "04567");
+        let shown: Vec<_> = settled(records).into_iter().map(|one| one.moved.why).collect();
+        assert_eq!(shown, ["0", "4", "5", "6", "7"].map(|why| Cause::of_stored(why, None)));
     }
 
     #[test]

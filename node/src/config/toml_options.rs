@@ -16,6 +16,10 @@ pub(crate) struct OptionSpec<T> {
     pub(crate) is_list: bool,
     /// What it takes, with its unit; read after the word "expected".
     pub(crate) takes: &'static str,
+    /// The same for an error, if it suggests a command: that depends on the instance.
+    expects: Option<fn() -> String>,
+    /// Whether its value is a number or a truth value, which quotes would not repair.
+    pub(crate) is_unquoted: bool,
     pub(crate) default: DefaultValue,
     /// A few lines for the template.
     says: &'static [&'static str],
@@ -36,7 +40,17 @@ pub(crate) enum DefaultValue {
 impl<T> OptionSpec<T> {
     pub(crate) const fn new(name: &'static str) -> Self {
         let default = DefaultValue::Is("");
-        Self { name, redis: "", is_list: false, takes: "", default, says: &[], read: |_, _| Ok(()) }
+        Self {
+            name,
+            redis: "",
+            is_list: false,
+            takes: "",
+            expects: None,
+            is_unquoted: false,
+            default,
+            says: &[],
+            read: |_, _| Ok(()),
+        }
     }
 
     pub(crate) const fn redis(self, redis: &'static str) -> Self {
@@ -45,6 +59,19 @@ impl<T> OptionSpec<T> {
 
     pub(crate) const fn takes(self, takes: &'static str) -> Self {
         Self { takes, ..self }
+    }
+
+    pub(crate) const fn expects(self, expects: fn() -> String) -> Self {
+        Self { expects: Some(expects), ..self }
+    }
+
+    /// What an error says that it takes.
+    pub(crate) fn expected(&self) -> String {
+        self.expects.map_or_else(|| self.takes.into(), |expects| expects())
+    }
+
+    pub(crate) const fn takes_unquoted(self, takes: &'static str) -> Self {
+        Self { takes, is_unquoted: true, ..self }
     }
 
     pub(crate) const fn takes_list(self, takes: &'static str) -> Self {
@@ -77,7 +104,7 @@ impl<T> OptionSpec<T> {
 
     /// Reads a value of a file with this text.
     pub(crate) fn read_into(&self, parsed: &mut T, text: &str, value: &Value<'_>) -> Result<(), Problem> {
-        (self.read)(value, parsed).map_err(|invalid| value.problem(text, invalid, self.takes))
+        (self.read)(value, parsed).map_err(|invalid| value.problem(text, invalid, &self.expected()))
     }
 
     /// Writes the option into a template: what is said of it, what it takes, its default, and its line, which is

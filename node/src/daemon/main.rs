@@ -193,7 +193,6 @@ pub fn main() -> ExitCode {
     match begin() {
         Ok(status) => ExitCode::from(status),
         Err(StartupError { status, what }) => {
-            let what = instance::in_message(what);
             log::stderr::write_last(what.lines().map(|line| format!("standind: {line}\n")).collect());
             ExitCode::from(status as u8)
         }

@@ -3,8 +3,11 @@
 //! A named instance is always a witness. The packet fence and Standin's routes exist once in a network namespace, and
 //! belong to the default instance.
 
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+
+use standin_cluster::{Audience, Reader, Suggested};
 
 /// The default instance's configuration file.
 pub(crate) const CONFIG: &str = "/etc/standin/standin.toml";
@@ -59,25 +62,26 @@ impl Instance {
     pub(crate) fn select(&self) {
         SELECTED.get_or_init(|| self.clone());
     }
-
-    fn in_commands(&self, text: &str) -> String {
-        let is_local = |rest: &str| {
-            let after = rest.split_once('`').map_or("", |(_, after)| after);
-            !rest.starts_with("--instance") && !after.starts_with(" there") && !after.starts_with(" on ")
-        };
-        let text = replace_if(text, "`standin ", &format!("`standin --instance {} ", self.name), is_local);
-        text.replace("`systemctl status standin`", &format!("`systemctl status standin@{}`", self.name))
-    }
-
-    fn in_message(&self, text: &str) -> String {
-        let state = self.state.to_string_lossy();
-        self.in_commands(&replace_if(text, STATE, &state, |rest| !rest.starts_with("/instances/")))
-    }
 }
 
 /// The selected instance's name; none for the default instance.
 pub(crate) fn name() -> Option<&'static str> {
     SELECTED.get().map(|instance| instance.name.as_str())
+}
+
+/// A member of an audience who uses the selected instance.
+pub(crate) fn reader(audience: Audience) -> Reader<'static> {
+    Reader { audience, instance: name() }
+}
+
+/// The reader of the log, and of what `standin` prints.
+pub(crate) fn operator() -> Reader<'static> {
+    reader(Audience::Operator)
+}
+
+/// Suggests `standin ARGUMENTS` for the selected instance on this host.
+pub(crate) fn command(arguments: impl Display) -> Suggested<'static> {
+    operator().command(arguments)
 }
 
 /// The name of its systemd service, without `.service`.
@@ -114,24 +118,6 @@ pub(crate) fn configured() -> Vec<String> {
     names
 }
 
-/// Adds the instance to the commands that a text advises, except those that are to run "there" or "on" other hosts.
-/// Many texts come from the machine, which knows no instances.
-pub(crate) fn in_commands(text: String) -> String {
-    SELECTED.get().map(|instance| instance.in_commands(&text)).unwrap_or(text)
-}
-
-/// The same for a message about this host, in which the state directory is the instance's too.
-pub(crate) fn in_message(text: String) -> String {
-    SELECTED.get().map(|instance| instance.in_message(&text)).unwrap_or(text)
-}
-
-/// Replaces each `from` for which `applies` accepts the text that follows.
-fn replace_if(text: &str, from: &str, to: &str, applies: impl Fn(&str) -> bool) -> String {
-    let mut parts = text.split(from);
-    let first = parts.next().into_iter();
-    first.chain(parts.flat_map(|rest| [if applies(rest) { to } else { from }, rest])).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -142,17 +128,5 @@ mod tests {
             assert!(Instance::parse(name).is_err(), "{name}");
         }
         assert!(!Instance::parse("db-2_a").unwrap().run.starts_with(RUN));
-    }
-
-    #[test]
-    fn remedies_for_this_host_name_the_instance_once() {
-        let web = Instance::parse("web").unwrap();
-        let once =
-            web.in_message("remove /var/lib/standin/nodes; `standin reload` here, `standin check` there");
-        assert_eq!(
-            once,
-            "remove /var/lib/standin/instances/web/nodes; `standin --instance web reload` here, `standin check` there"
-        );
-        assert_eq!(web.in_message(&once), once);
     }
 }

@@ -338,7 +338,6 @@ pub(crate) fn is_enabled(level: Level) -> bool {
 
 /// An event with its own facts and message. The `check` or `address` that it is about is a field of its own, too.
 pub(crate) fn event(level: Level, kind: &str, facts: &serde_json::Value, about: About<'_>, message: &str) {
-    let message = super::instance::in_message(message.to_owned());
     at!(level, kind, %facts, check = about.check, address = about.address, "{message}");
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod descendants;
 pub(crate) mod descriptors;
 pub(crate) mod instance;
 pub(crate) mod launcher;
+pub(crate) mod located_error;
 pub(crate) mod lockfile;
 pub(crate) mod log;
 pub(crate) mod manual;

@@ -9,6 +9,7 @@ use std::time::{Instant, SystemTime};
 
 use standin_recording::collection::{Catalogue, Event, Query};
 use standin_recording::file::{Part, SIZE_MAX, parts};
+use standin_recording::mark::{Mark, Trigger};
 use standin_recording::ring::Content;
 
 use super::annotation::{FOR_QUERIES, TIME_MAX, section_with_events};
@@ -83,8 +84,9 @@ impl Archive {
     fn catalogue(&self) -> Catalogue {
         // The ring and a file may have the same mark.
         let mut events = BTreeMap::new();
+        let crashed = Mark::from(Trigger::DaemonCrashed).encode();
         self.each_part(|part| {
-            let crash = part.crashed.then_some((part.last, "daemon crashed"));
+            let crash = part.crashed.then_some((part.last, crashed.as_str()));
             for (at, cause) in part.marks.iter().copied().chain(crash) {
                 let event = Event { at: part.unix(at), cause: cause.to_owned() };
                 events.entry((part.header.run, at, event.cause.clone())).or_insert(event);

@@ -23,7 +23,7 @@ mod mapping;
 pub(crate) mod relay;
 mod saver;
 mod shadow;
-pub(crate) mod triggers;
+mod triggers;
 mod truncation;
 
 use std::cell::Cell;
@@ -182,8 +182,8 @@ impl Recorder {
         let now = running.now;
         running.write(|encoder, out| encoder.decisions(machine, effects, datagrams, out));
         for effect in effects {
-            for cause in running.triggers.causes(now, machine, effect) {
-                running.write(|_, out| Record::Mark { at: now.0, cause: &cause }.write(out));
+            for mark in running.triggers.marks(now, machine, effect) {
+                running.write(|_, out| Record::Mark { at: now.0, cause: &mark.encode() }.write(out));
                 running.saver.incident(now);
             }
         }

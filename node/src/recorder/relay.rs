@@ -68,8 +68,9 @@ impl Relay {
         match SocketFile::open(&relay.socket).and_then(private) {
             Ok(listener) => drop(spawn_local(Rc::clone(&relay).listen(listener))),
             Err(error) => tracing::warn!(
-                "{}: {error}: `standin incident` cannot ask other nodes",
-                relay.socket.display()
+                "{}: {error}: {} cannot ask other nodes",
+                relay.socket.display(),
+                crate::os::instance::command("incident")
             ),
         }
         relay

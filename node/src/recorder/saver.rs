@@ -24,6 +24,7 @@ use super::burst::Burst;
 use super::log_event::LogEvent;
 use super::mapping::has_room;
 use crate::config::RecorderOptions;
+use crate::os::instance;
 use crate::runtime::metrics::recorder::RecorderCounts;
 
 /// How much is saved before and after an incident.
@@ -315,7 +316,7 @@ impl Store {
                 self.counts.saved.fetch_add(1, Ordering::Relaxed);
                 let file = path.display().to_string();
                 LogEvent::Saved { file: file.clone() }
-                    .log(Level::Info, &format!("{file}; see `standin incident list`"));
+                    .log(Level::Info, &format!("{file}; see {}", instance::command("incident list")));
             }
             Err(error) => {
                 self.counts.failed.fetch_add(1, Ordering::Relaxed);

@@ -1,6 +1,6 @@
 //! What `standin status` says of beacons, and of the pair that they protect.
 
-use standin_cluster::{BeaconStatus, NodeStatus, Status};
+use standin_cluster::{BeaconStatus, NodeStatus, Reader, Status};
 
 use super::nodes;
 use super::protection;
@@ -34,23 +34,23 @@ pub(crate) fn serves_unheard(status: &Status, node: &NodeStatus) -> bool {
 }
 
 /// A line for each interface.
-pub(crate) fn lines(status: &Status) -> Vec<String> {
+pub(crate) fn lines(status: &Status, reader: Reader<'_>) -> Vec<String> {
     let serves =
         !status.addresses.is_empty() && status.node(status.this_node).is_some_and(|node| !node.witness);
     if status.beacons.is_empty() && status.protected.is_some() && serves {
         return vec!["Beacons: off (`beacons = false`).".into()];
     }
     let links = status.beacons.iter().filter(|_| status.nodes.len() > 1);
-    links.map(|link| format!("Beacons on {}: {}.", link.interface, state(status, link))).collect()
+    links.map(|link| format!("Beacons on {}: {}.", link.interface, state(status, link, reader))).collect()
 }
 
-fn state(status: &Status, link: &BeaconStatus) -> String {
+fn state(status: &Status, link: &BeaconStatus, reader: Reader<'_>) -> String {
     let mut own = status.node(status.this_node).into_iter().flat_map(|node| &node.interfaces);
     // With an address that is limited to this node, the link may be its own.
     let may_be_alone = status.addresses.iter().any(|one| one.nodes.as_deref() == Some(&[status.this_node]));
     let mut others = status.nodes.iter().filter(|node| node.number != status.this_node && !node.witness);
     if let Some(problem) = &link.problem {
-        format!("cannot be sent: {problem}")
+        format!("cannot be sent: {}", problem.show(reader))
     } else if !link.reaches.is_empty() {
         let names = joined(link.reaches.iter().map(|node| nodes::short(status, *node)), ", ");
         format!("pass both ways with node{} {names}", if link.reaches.len() == 1 { "" } else { "s" })
@@ -65,7 +65,7 @@ fn state(status: &Status, link: &BeaconStatus) -> String {
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::AddressStatus;
+    use standin_cluster::{AddressStatus, Private};
 
     use super::*;
 
@@ -88,11 +88,12 @@ mod tests {
         let mut status = Status { protected: Some(false), ..Status::default() };
         status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         status.nodes.extend((0..2).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
-        assert_eq!(lines(&status), ["Beacons: off (`beacons = false`)."]);
+        assert_eq!(lines(&status, Reader::OPERATOR), ["Beacons: off (`beacons = false`)."]);
         status.beacons = vec![BeaconStatus::default(); 3];
         status.beacons[0].reaches.push(1);
-        status.beacons[1].problem = Some("no Ethernet".into());
-        let states: Vec<_> = status.beacons.iter().map(|link| state(&status, link)).collect();
+        status.beacons[1].problem = Some(Private::new("no Ethernet"));
+        let states: Vec<_> =
+            status.beacons.iter().map(|link| state(&status, link, Reader::OPERATOR)).collect();
         assert_eq!(states, ["pass both ways with node 1", "cannot be sent: no Ethernet", "no node answers"]);
     }
 }

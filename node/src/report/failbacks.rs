@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_cluster::{SharedFailure, Status, rounded_up, summarise};
+use standin_cluster::{Reader, SharedFailure, Status, rounded_up, summarise};
 
 use super::{is_paused, nodes};
 
-pub(crate) fn notes(status: &Status) -> Vec<String> {
+pub(crate) fn notes(status: &Status, reader: Reader<'_>) -> Vec<String> {
     let mut by_target: BTreeMap<u32, Vec<_>> = BTreeMap::new();
     for one in &status.addresses {
         one.fails_back_to.into_iter().for_each(|node| by_target.entry(node).or_default().push(one.address));
@@ -30,21 +30,23 @@ pub(crate) fn notes(status: &Status) -> Vec<String> {
         let Some(due) = by_target.get_mut(&one.node) else {
             let which =
                 summarise(one.addresses.iter().copied()).map(|it| format!(" of {it}")).unwrap_or_default();
-            notes
-                .push(format!("Note: node {node} gets no failback{which} for {time} (`return-home-after`)."));
+            notes.push(format!("node {node} gets no failback{which} for {time} (`return-home-after`)."));
             continue;
         };
         if let Some(addresses) = summarise(Vec::from_iter(due.extract_if(.., waits)).into_iter()) {
             notes.push(format!(
-                "Note: the failback of {addresses} to node {node} waits for {time} (`return-home-after`)."
+                "the failback of {addresses} to node {node} waits for {time} (`return-home-after`)."
             ));
         }
     }
-    let wait = if is_paused { "waits for `standin resume`" } else { "has not happened yet" };
+    let wait = if is_paused {
+        format!("waits for {}", reader.command("resume"))
+    } else {
+        "has not happened yet".into()
+    };
     for (node, addresses) in by_target {
         let Some(addresses) = summarise(addresses.into_iter()) else { continue };
-        notes
-            .push(format!("Note: the failback of {addresses} to node {} {wait}.", nodes::name(status, node)));
+        notes.push(format!("the failback of {addresses} to node {} {wait}.", nodes::name(status, node)));
     }
     notes.extend(status.shared_failures.iter().map(|one| shared_failure(status, one)));
     notes
@@ -52,7 +54,7 @@ pub(crate) fn notes(status: &Status) -> Vec<String> {
 
 fn shared_failure(status: &Status, one: &SharedFailure) -> String {
     format!(
-        "Note: node {} does not get {} for up to {}: check {} has failed there together with node {}, so it may be no better.",
+        "node {} does not get {} for up to {}: check {} has failed there together with node {}, so it may be no better.",
         nodes::name(status, one.node),
         summarise(one.addresses.iter().copied()).unwrap_or_default(),
         rounded_up(one.seconds_left),

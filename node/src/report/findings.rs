@@ -1,146 +1,258 @@
-//! The problems, risks and notes of a status in the order of their urgency, each followed by its next steps.
+//! The problems, risks and notes of a status in the order of their urgency, each with its next steps.
 
-use std::collections::BTreeMap;
+use serde::Serialize;
+use standin_cluster::{NodeName, NodeStatus, Reader, Risk, Status, Warning};
 
-use standin_cluster::{NodeName, NodeStatus, Risk, Status, Warning};
-
-use super::protection;
+use super::nodes::NodeState;
+use super::step::Step;
 use super::{
-    OnDisk, Tone, beacons, next_steps, nodes, notes, routers, services, troubles, verdict, versions,
+    OnDisk, Tone, beacons, key, next_steps, nodes, notes, protection, risks, routers, services, versions,
+    warnings,
 };
-use crate::config::words::joined;
 
-/// A label, its tone and a sentence.
-pub(crate) type Finding = (&'static str, Tone, String);
-
-fn next_step(step: &str) -> Finding {
-    ("  Next step", Tone::Good, format!("{step}."))
+/// Something that needs attention.
+#[derive(Debug)]
+struct Finding<'a> {
+    kind: Kind<'a>,
+    /// The nodes that share it; none for a kind that nodes cannot share.
+    nodes: Vec<NodeName>,
+    steps: Vec<Step>,
 }
 
-/// What needs attention, the most urgent first. The caller passes any advice on the key, since that is not for everybody to read.
-#[expect(clippy::wildcard_enum_match_arm, reason = "a warning is a problem, with two exceptions")]
-pub(crate) fn all(now: &Status, on_disk: &OnDisk, key_advice: Option<String>) -> Vec<Finding> {
-    let advice = super::advice(now, on_disk);
-    let mut all = Vec::new();
-    if now.majority == Some(false) {
-        all.push(("Problem", Tone::Bad, notes::majority(now)));
-    }
-    all.extend(notes::serving_without_majority(now).map(next_step));
-    all.extend(
-        advice.iter().map(|text| ("Advice", Tone::Warning, text.trim_start_matches("Note: ").to_owned())),
-    );
-    all.extend(of_nodes(now));
-    let warnings = now.warnings.iter().zip(troubles(now, on_disk));
-    for (warning, text) in merged(warnings.map(|(warning, text)| (warning, node_of_warning(warning), text))) {
-        all.push(match warning {
-            Warning::Paused { .. } => ("Maintenance", Tone::Planned, format!("{text}.")),
-            Warning::NotReloaded { .. } if now.reload_expected => ("Note", Tone::Planned, format!("{text}.")),
-            _ => ("Problem", Tone::Bad, format!("{text}.")),
-        });
-        all.extend(next_steps::for_warning(now, warning).as_deref().map(next_step));
-    }
-    let risks = now.typed_risks();
-    for (risk, text) in merged(risks.iter().map(|risk| (risk, node_of_risk(risk), describe_risk(now, risk))))
-    {
-        all.push(("At risk", Tone::Warning, format!("{text}.")));
-        all.extend(routers::next_step(now, risk).as_deref().map(next_step));
-    }
-    for text in services::holder_check_advice(now) {
-        all.push(("Next step", Tone::Good, text.trim_start_matches("Next step: ").to_owned()));
-    }
-    all.extend(notes::without_leases(now).map(|text| ("Warning", Tone::Warning, format!("{text}."))));
-    all.extend(remarks(now, key_advice).into_iter().map(|text| ("Note", Tone::Planned, text)));
-    all
+#[derive(Debug)]
+enum Kind<'a> {
+    NoMajority,
+    /// A paragraph of [`advice`](super::advice).
+    Advice(String),
+    Nodes {
+        state: NodeState,
+        is_planned: bool,
+    },
+    Warning(&'a Warning),
+    Risk(Risk),
+    /// A step that belongs to no other finding.
+    Suggestion(Step),
+    /// See [`notes::without_leases`].
+    NoLeases(String),
+    /// A sentence on what is no problem by itself, but not as it should be either.
+    Note(String),
 }
 
-/// The node of a warning that several nodes often share.
-const fn node_of_warning(warning: &Warning) -> Option<NodeName> {
-    let (Warning::UnitFailed { node, .. }
-    | Warning::CheckDown { node, .. }
-    | Warning::CheckCannotRun { node, .. }) = warning
-    else {
-        return None;
-    };
-    Some(*node)
+/// A finding, or one of its next steps, in words.
+#[derive(Debug, Serialize)]
+pub(crate) struct Line {
+    pub(crate) label: &'static str,
+    pub(crate) tone: Tone,
+    pub(crate) text: String,
+    /// Whether it belongs to the finding above it.
+    #[serde(skip)]
+    pub(crate) is_nested: bool,
 }
 
-const fn node_of_risk(risk: &Risk) -> Option<NodeName> {
-    if let Risk::FailedStart { node, .. } = risk { Some(*node) } else { None }
-}
+/// What needs attention, the most urgent first.
+pub(crate) fn lines(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for finding in all(status, on_disk, reader) {
+        let (label, tone) = finding.kind.label(status);
+        lines.push(Line { label, tone, text: finding.describe(status, on_disk, reader), is_nested: false });
 
-/// Omits the cause of the last failover if a last move, below the tables, has it.
-fn describe_risk(now: &Status, risk: &Risk) -> String {
-    let text = risk.to_string();
-    let mut moves = now.addresses.iter().filter_map(|one| one.last_move.as_ref());
-    if let Risk::Flapping { why, .. } = risk
-        && moves.any(|last| last.why == *why)
-    {
-        text.replacen(&format!(" (last: {why})"), "", 1)
-    } else {
-        text
-    }
-}
-
-/// Joins the sentences that differ only in their node.
-fn merged<T>(all: impl Iterator<Item = (T, Option<NodeName>, String)>) -> Vec<(T, String)> {
-    let mut groups: Vec<(T, Vec<NodeName>, (String, String))> = Vec::new();
-    for (value, node, text) in all {
-        let split = node.and_then(|node| text.split_once(&format!("node {node}")));
-        let node = split.and(node);
-        let (before, after) = split.unwrap_or((&text, ""));
-        let halves = (before.to_owned(), after.to_owned());
-        match groups.iter_mut().find(|(_, _, known)| node.is_some() && *known == halves) {
-            Some((_, nodes, _)) => nodes.extend(node),
-            None => groups.push((value, Vec::from_iter(node), halves)),
+        for step in &finding.steps {
+            let text = format!("{}.", step.describe(reader));
+            lines.push(Line { label: "Next step", tone: Tone::Good, text, is_nested: true });
         }
     }
-    let sentence = |(value, nodes, (before, after)): (T, Vec<NodeName>, (String, String))| {
-        let noun = ["", "node ", "nodes "][nodes.len().min(2)];
-        (value, format!("{before}{noun}{}{after}", joined(nodes, ", ")))
-    };
-    groups.into_iter().map(sentence).collect()
+    lines
 }
 
-/// The nodes that have problems, each followed by its steps. Nodes with the same of both share their lines.
-fn of_nodes(now: &Status) -> Vec<Finding> {
-    let mut groups: BTreeMap<_, Vec<&NodeStatus>> = BTreeMap::new();
-    for node in now.nodes.iter().filter(|node| !node.problems.is_empty()) {
-        let key = (
-            verdict::is_in_maintenance(node),
-            nodes::short_state(now, node),
-            next_steps::for_node(now, node),
-        );
-        groups.entry(key).or_default().push(node);
+impl<'a> Finding<'a> {
+    const fn new(kind: Kind<'a>) -> Self {
+        Self { kind, nodes: Vec::new(), steps: Vec::new() }
     }
+
+    fn describe(&self, status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> String {
+        match &self.kind {
+            Kind::NoMajority => notes::majority(status),
+            Kind::Advice(text) | Kind::Note(text) => text.clone(),
+            Kind::Nodes { state, .. } => format!("{}: {}.", nodes::listed(&self.nodes), state.short(reader)),
+            Kind::Warning(warning) => {
+                format!("{}.", warnings::describe(status, on_disk, warning, &self.nodes, reader))
+            }
+            Kind::Risk(risk) => format!("{}.", risks::describe(status, risk, &self.nodes, reader)),
+            Kind::Suggestion(step) => format!("{}.", step.describe(reader)),
+            Kind::NoLeases(warning) => format!("{warning}."),
+        }
+    }
+}
+
+impl Kind<'_> {
+    const fn label(&self, status: &Status) -> (&'static str, Tone) {
+        match self {
+            Self::Nodes { is_planned: true, .. } | Self::Warning(Warning::Paused { .. }) => {
+                ("Maintenance", Tone::Planned)
+            }
+            Self::Warning(Warning::NotReloaded { .. }) if status.reload_expected => ("Note", Tone::Planned),
+            Self::NoMajority | Self::Nodes { .. } | Self::Warning(_) => ("Problem", Tone::Bad),
+            Self::Advice(_) => ("Advice", Tone::Warning),
+            Self::Risk(_) => ("At risk", Tone::Warning),
+            Self::Suggestion(_) => ("Next step", Tone::Good),
+            Self::NoLeases(_) => ("Warning", Tone::Warning),
+            Self::Note(_) => ("Note", Tone::Planned),
+        }
+    }
+}
+
+/// Nodes share a finding if they differ only in what the reader may not see.
+fn all<'a>(status: &'a Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Finding<'a>> {
     let mut all = Vec::new();
-    for ((is_planned, state, steps), nodes) in groups {
-        let (label, tone) = if is_planned { ("Maintenance", Tone::Planned) } else { ("Problem", Tone::Bad) };
-        let names = joined(nodes.iter().map(|node| node.name()), ", ");
-        all.push((label, tone, format!("node{} {names}: {state}.", if nodes.len() == 1 { "" } else { "s" })));
-        all.extend(steps.iter().map(|step| next_step(step)));
+    if status.majority == Some(false) {
+        let steps = Vec::from_iter(next_steps::for_missing_majority(status));
+        all.push(Finding { steps, ..Finding::new(Kind::NoMajority) });
+    }
+    for advice in super::advice(status, on_disk, reader) {
+        all.push(Finding::new(Kind::Advice(advice.text)));
+    }
+
+    all.extend(of_nodes(status, reader));
+    all.extend(of_warnings(status, reader));
+    all.extend(of_risks(status, reader));
+
+    all.extend(services::holder_check_steps(status).map(Kind::Suggestion).map(Finding::new));
+    all.extend(notes::without_leases(status).map(Kind::NoLeases).map(Finding::new));
+    all.extend(remarks(status, reader).into_iter().map(Kind::Note).map(Finding::new));
+    all
+}
+
+/// The nodes that have problems, those in maintenance last.
+fn of_nodes(status: &Status, reader: Reader<'_>) -> Vec<Finding<'static>> {
+    let mut troubled: Vec<&NodeStatus> =
+        status.nodes.iter().filter(|node| !node.problems.is_empty()).collect();
+    troubled.sort_by_cached_key(|node| {
+        let steps =
+            Vec::from_iter(next_steps::for_node(status, node).iter().map(|step| step.describe(reader)));
+        (node.is_in_maintenance(), nodes::short_state(status, node, reader), steps)
+    });
+
+    let mut all: Vec<Finding<'_>> = Vec::new();
+    for node in troubled {
+        let state = NodeState::of(status, node);
+        let is_planned = node.is_in_maintenance();
+        let steps = next_steps::for_node(status, node);
+
+        let alike = all.iter_mut().find(|finding| {
+            finding.steps == steps
+                && matches!(&finding.kind, Kind::Nodes { state: known, is_planned: is_known_planned }
+                    if *is_known_planned == is_planned && known.is_alike(&state, reader))
+        });
+        match alike {
+            Some(finding) => finding.nodes.push(node.name()),
+            None => {
+                all.push(Finding { kind: Kind::Nodes { state, is_planned }, nodes: vec![node.name()], steps })
+            }
+        }
     }
     all
 }
 
-/// What is no problem by itself, but not as it should be either.
-fn remarks(now: &Status, key_advice: Option<String>) -> Vec<String> {
+fn of_warnings<'a>(status: &'a Status, reader: Reader<'_>) -> Vec<Finding<'a>> {
+    let mut all: Vec<Finding<'_>> = Vec::new();
+    for warning in &status.warnings {
+        let alike = all.iter_mut().find(|finding| {
+            matches!(finding.kind, Kind::Warning(known) if warnings::are_alike(status, known, warning, reader))
+        });
+
+        match alike {
+            Some(finding) => finding.nodes.extend(warning.shared_nodes()),
+            None => all.push(Finding {
+                kind: Kind::Warning(warning),
+                nodes: warning.shared_nodes().to_vec(),
+                steps: Vec::from_iter(next_steps::for_warning(status, warning)),
+            }),
+        }
+    }
+    all
+}
+
+fn of_risks(status: &Status, reader: Reader<'_>) -> Vec<Finding<'static>> {
+    let mut all: Vec<Finding<'_>> = Vec::new();
+    for risk in risks::all(status, reader) {
+        let nodes = risk.shared_nodes().to_vec();
+        let alike = all
+            .iter_mut()
+            .find(|finding| matches!(&finding.kind, Kind::Risk(known) if known.is_alike(&risk, reader)));
+
+        if let Some(finding) = alike {
+            finding.nodes.extend(nodes);
+        } else {
+            let steps = Vec::from_iter(next_steps::for_risk(status, &risk));
+            all.push(Finding { kind: Kind::Risk(risk), nodes, steps });
+        }
+    }
+    all
+}
+
+fn remarks(status: &Status, reader: Reader<'_>) -> Vec<String> {
     let mut all = Vec::new();
-    let has_partner_left = now.nodes.iter().any(|node| node.shut_down_unix_micros.is_some());
-    if now.protected == Some(false)
-        && now.majority == Some(true)
+    let has_partner_left = status.nodes.iter().any(|node| node.shut_down_unix_micros.is_some());
+    if status.protected == Some(false)
+        && status.majority == Some(true)
         && !has_partner_left
-        && !now.addresses.is_empty()
+        && !status.addresses.is_empty()
     {
-        all.push(notes::majority(now));
+        all.push(notes::majority(status));
     }
-    if protection::lacks_beacons(now) {
-        all.extend(beacons::lines(now));
+    if protection::lacks_beacons(status) {
+        all.extend(beacons::lines(status, reader));
     }
-    all.extend(routers::notes(now));
-    all.extend(notes::fences(now).into_iter().skip(1));
-    all.extend(notes::timing_advice(now));
-    all.extend(key_advice);
-    all.extend(notes::dropped_lines(now));
-    all.extend(versions::difference(now));
+
+    all.extend(routers::notes(status));
+    all.extend(notes::unusual_fences(status, reader));
+    all.extend(notes::timing_advice(status));
+    all.extend(key::advice(status, reader));
+    all.extend(notes::dropped_lines(status));
+    all.extend(versions::difference(status));
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_cluster::{Audience, Failure, Problem};
+
+    use super::*;
+
+    const PAGE: Reader<'_> = Reader { audience: Audience::Page, instance: None };
+
+    fn three_nodes() -> Status {
+        let mut status = Status { config_file: Some("standin.toml".into()), ..Status::default() };
+        status.nodes.extend((0..3).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
+        status
+    }
+
+    /// The numbers of the nodes of each finding.
+    fn sharing(findings: &[Finding<'_>]) -> Vec<Vec<u32>> {
+        findings.iter().map(|finding| finding.nodes.iter().map(|node| node.number).collect()).collect()
+    }
+
+    #[test]
+    fn nodes_with_the_same_state_share_a_finding_and_its_step() {
+        let mut status = three_nodes();
+        status.nodes[0].problems.push(Problem::Lost);
+        status.nodes[2].problems.push(Problem::Lost);
+
+        let findings = of_nodes(&status, Reader::OPERATOR);
+
+        assert_eq!(sharing(&findings), [[0, 2]]);
+        assert_eq!(findings[0].steps, [Step::CheckHost { port: standin_cluster::PORT }]);
+    }
+
+    #[test]
+    fn warnings_are_merged_unless_the_reader_can_tell_them_apart() {
+        let mut status = three_nodes();
+        for (node, output) in status.nodes.iter().zip(["refused", "no route", "refused"]) {
+            let failure = Some(Failure::private(output));
+            status.warnings.push(Warning::CheckDown { check: "db".into(), node: node.name(), failure });
+        }
+
+        assert_eq!(sharing(&of_warnings(&status, Reader::OPERATOR)), [vec![0, 2], vec![1]]);
+        assert_eq!(sharing(&of_warnings(&status, PAGE)), [[0, 1, 2]]);
+    }
 }

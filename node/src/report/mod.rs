@@ -1,7 +1,7 @@
 //! What a [`Status`] means for an operator: the verdict, the problems and the next steps, as values and sentences.
 //!
 //! `standin status`, the status page and `/status.json` all show these, so they cannot disagree. Nothing here prints, or reads
-//! a file.
+//! a file. Whatever can be private, or suggests a command for this host, is worded for a [`Reader`].
 
 pub(crate) mod beacons;
 mod failbacks;
@@ -14,16 +14,17 @@ pub(crate) mod node_lists;
 pub(crate) mod nodes;
 pub(crate) mod notes;
 pub(crate) mod protection;
+pub(crate) mod risks;
 pub(crate) mod routers;
 pub(crate) mod services;
+pub(crate) mod step;
 pub(crate) mod times;
 pub(crate) mod verdict;
 pub(crate) mod versions;
+pub(crate) mod warnings;
 
 use serde::Serialize;
-use standin_cluster::{Renumbering, Status, Warning};
-
-use crate::os::instance;
+use standin_cluster::{Reader, Renumbering, Status, Warning};
 
 /// What the daemon's run directory adds to its status.
 #[derive(Clone, Debug, Default)]
@@ -57,44 +58,43 @@ pub(crate) fn may_be_served_by_another(status: &Status) -> bool {
         && running.all(|node| node.drained().is_some())
 }
 
-/// What is no problem, but needs the operator's attention, a paragraph each.
-pub(crate) fn advice(status: &Status, on_disk: &OnDisk) -> Vec<String> {
-    let mut all = Vec::from_iter(may_be_served_by_another(status).then(|| ANOTHER_MAY_SERVE.to_owned()));
-    all.extend(node_lists::advice(status));
-    all.extend(on_disk.renumbering.map(|change| format!("Note: {change}.")));
-    all.extend(services::notes(status));
-    all.extend(failbacks::notes(status));
-    all
+/// What is no problem, but needs the operator's attention.
+#[derive(Clone, Debug)]
+pub(crate) struct Advice {
+    text: String,
+    /// It informs, and does not call for action. Its text then continues a label.
+    is_note: bool,
 }
 
-/// The warnings as text. A renumbered host needs a restart rather than another reload.
-pub(crate) fn troubles(status: &Status, on_disk: &OnDisk) -> Vec<String> {
-    let describe = |warning: &Warning| {
-        if *warning == Warning::NodesPending && on_disk.renumbering.is_some() {
-            "the `nodes` of standin.toml are not active yet: this host needs a restart".into()
-        } else if let Some(text) = node_lists::wait_for_new_nodes(status, warning) {
-            text
-        } else if let Warning::NotReloaded { file, valid: true } = warning
-            && let Some(error) = &on_disk.reload_error
-        {
-            format!(
-                "{file} has changed on this host and was not reloaded: the last reload was refused ({error}). \
-                 Correct that before the next reload or restart, or undo the edit"
-            )
-        } else if let Warning::UnitFailed { node, unit, problem } = warning
-            && services::is_up(status, node.number, unit)
-        {
-            format!(
-                "unit {unit} runs again on node {node} after a failure ({problem}); this clears once it has kept running"
-            )
-        } else if matches!(warning, Warning::NodeListNotStored { node, .. } if node.number == status.this_node)
-        {
-            instance::in_message(warning.to_string())
-        } else {
-            warning.to_string()
-        }
-    };
-    status.warnings.iter().map(describe).collect()
+impl Advice {
+    const fn urgent(text: String) -> Self {
+        Self { text, is_note: false }
+    }
+
+    pub(crate) const fn note(text: String) -> Self {
+        Self { text, is_note: true }
+    }
+
+    /// Its words where it has no other label.
+    pub(crate) fn paragraph(&self) -> String {
+        if self.is_note { format!("Note: {}", self.text) } else { self.text.clone() }
+    }
+}
+
+/// All advice, the most urgent first.
+pub(crate) fn advice(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Advice> {
+    let mut all = Vec::new();
+    if may_be_served_by_another(status) {
+        all.push(Advice::urgent(ANOTHER_MAY_SERVE.into()));
+    }
+    all.extend(node_lists::advice(status).into_iter().map(Advice::urgent));
+
+    if let Some(change) = on_disk.renumbering {
+        all.push(Advice::note(format!("{}.", change.describe(reader))));
+    }
+    all.extend(services::notes(status).into_iter().map(Advice::note));
+    all.extend(failbacks::notes(status, reader).into_iter().map(Advice::note));
+    all
 }
 
 pub(crate) fn is_paused(status: &Status) -> bool {

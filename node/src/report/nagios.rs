@@ -1,70 +1,79 @@
-//! The status as the result of a Nagios plugin. The verdict's level follows its code.
+//! The status as the result of a Nagios plugin.
 
-use std::net::IpAddr;
+use standin_cluster::{Level, Reader, Status};
 
-use standin_cluster::{NodeStatus, Problem, ServiceOutage, Status};
-
-use super::verdict::activity;
-use super::{OnDisk, nodes, notes, troubles};
+use super::verdict::{activity, lacking};
+use super::{OnDisk, nodes, notes, risks, warnings};
 use crate::config::words::{counted, joined};
 
-/// The exit status, its word, and the text.
-pub(crate) fn result(status: &Status, on_disk: &OnDisk) -> (u8, &'static str, String) {
-    let (unserved, risks) = (joined(status.unserved(), ", "), status.risks());
-    let without_service = joined(without_service(status), ", ");
-    let (code, word, headline) = if unserved.is_empty() && risks.is_empty() && status.is_healthy() {
-        let starting = if status.unavailable().next().is_some() {
-            format!("; a service is {}", activity(status))
-        } else {
-            String::new()
-        };
-        let all = counted(status.addresses.len(), "address is", "addresses are");
-        (0, "OK", Some(format!("{all} served{starting}")))
-    } else if unserved.is_empty() && !without_service.is_empty() {
-        (2, "CRITICAL", Some(format!("not available: {without_service}")))
-    } else if unserved.is_empty() {
-        (1, "WARNING", None)
-    } else if status.knows_holders() {
-        (2, "CRITICAL", Some(format!("not served: {unserved}")))
-    } else if status.majority != Some(false) {
-        (2, "CRITICAL", Some(format!("no link, and no node is known to serve {unserved}")))
-    } else if others_have_quorum(status) {
-        (3, "UNKNOWN", Some(format!("this node has no quorum, and cannot know who serves {unserved}")))
-    } else {
-        (2, "CRITICAL", Some(format!("no quorum, and no node is known to serve {unserved}")))
-    };
-    let degraded = status.nodes.iter().filter(|node| !node.problems.is_empty());
-    let degraded = degraded.map(|node| format!("node {}: {}", node.name(), nodes::state(status, node)));
-    let warnings = troubles(status, on_disk);
-    let no_leases = notes::without_leases(status);
-    (
-        code,
-        word,
-        joined(headline.into_iter().chain(degraded).chain(warnings).chain(risks).chain(no_leases), "; "),
-    )
+/// The state of a service in Nagios. Its number is the plugin's exit status.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Code {
+    Ok = 0,
+    Warning = 1,
+    Critical = 2,
+    Unknown = 3,
 }
 
-/// The served addresses whose service has failed, or has been starting for too long.
-fn without_service(status: &Status) -> impl Iterator<Item = IpAddr> {
-    let all = status.addresses.iter();
-    all.filter(|one| one.service_outage.as_ref().is_some_and(ServiceOutage::is_problem))
-        .map(|one| one.address)
+impl Code {
+    pub(crate) fn of(status: &Status) -> Self {
+        match status.level() {
+            Level::Healthy | Level::Starting => Self::Ok,
+            Level::Maintenance | Level::Risk => Self::Warning,
+            Level::Outage if is_only_split(status) => Self::Warning,
+            Level::Outage => Self::Critical,
+            Level::Unknown => Self::Unknown,
+        }
+    }
+
+    /// The word with which the plugin's line begins.
+    pub(crate) const fn word(self) -> &'static str {
+        match self {
+            Self::Ok => "OK",
+            Self::Warning => "WARNING",
+            Self::Critical => "CRITICAL",
+            Self::Unknown => "UNKNOWN",
+        }
+    }
 }
 
-/// Whether a node without a quorum has evidence that others serve: it hears a node with a lease, or stands back for nodes
-/// with another list. `quorum_lost` alone does not tell, because not every daemon reports it.
-fn others_have_quorum(status: &Status) -> bool {
-    let is_evidence = |node: &NodeStatus| {
-        let has_any = |problems: &[Problem]| problems.iter().any(|one| node.problems.contains(one));
-        has_any(&[Problem::OtherNodeList, Problem::ObsoleteVersion])
-            || node.answers() && !has_any(&[Problem::NoMajority, Problem::Starting, Problem::ShuttingDown])
-    };
-    !status.quorum_lost && status.nodes.iter().filter(|node| node.number != status.this_node).any(is_evidence)
+/// Whether split brain is all that makes the status an outage.
+fn is_only_split(status: &Status) -> bool {
+    status.is_split() && status.unserved().next().is_none() && status.without_service().next().is_none()
+}
+
+/// What follows the [word](Code::word).
+pub(crate) fn text(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> String {
+    let mut all = Vec::from_iter(headline(status));
+    for node in status.nodes.iter().filter(|node| !node.problems.is_empty()) {
+        all.push(format!("node {}: {}", node.name(), nodes::state(status, node, reader)));
+    }
+    all.extend(warnings::sentences(status, on_disk, reader));
+    all.extend(risks::sentences(status, reader));
+    all.extend(notes::without_leases(status));
+    all.join("; ")
+}
+
+fn headline(status: &Status) -> Option<String> {
+    let served = counted(status.addresses.len(), "address is", "addresses are");
+    let unserved = joined(status.unserved(), ", ");
+
+    Some(match Code::of(status) {
+        Code::Ok if status.unavailable().next().is_none() => format!("{served} served"),
+        Code::Ok => format!("{served} served; a service is {}", activity(status)),
+        Code::Warning => return None,
+        Code::Critical if unserved.is_empty() => {
+            format!("not available: {}", joined(status.without_service(), ", "))
+        }
+        Code::Critical if status.knows_holders() => format!("not served: {unserved}"),
+        Code::Critical => format!("no {}, and no node is known to serve {unserved}", lacking(status)),
+        Code::Unknown => format!("this node has no quorum, and cannot know who serves {unserved}"),
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::AddressStatus;
+    use standin_cluster::{AddressStatus, NodeStatus, Problem, Warning};
 
     use super::*;
 
@@ -85,7 +94,19 @@ mod tests {
             status.nodes.extend((0..5).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
             (status.nodes[0].up, status.nodes[1].up) = (true, up);
             status.nodes[1].problems.extend(problem);
-            assert_eq!(result(&status, &OnDisk::default()).0, expected, "{status:?}");
+            assert_eq!(Code::of(&status) as u8, expected, "{status:?}");
         }
+    }
+
+    #[test]
+    fn split_brain_alone_is_a_warning() {
+        let address = [192, 0, 2, 10].into();
+        let mut status = Status { majority: Some(true), ..Status::default() };
+        status.addresses.push(AddressStatus { node: Some(0), ..AddressStatus::new(address) });
+        status.warnings.push(Warning::SplitBrain { holder: [10, 0, 0, 2].into(), addresses: vec![address] });
+        assert_eq!(Code::of(&status), Code::Warning);
+
+        status.addresses.push(AddressStatus::new([192, 0, 2, 11].into()));
+        assert_eq!(Code::of(&status), Code::Critical);
     }
 }

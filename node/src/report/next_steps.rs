@@ -1,65 +1,102 @@
-//! What the operator should do about the problems of nodes. Warnings and risks name their own remedies.
+//! Chooses what the operator should do about the problems of nodes. Most warnings and risks name their own remedies.
 
-use std::collections::BTreeMap;
+use standin_cluster::{
+    CheckStatus, NodeName, NodeStatus, PORT, PeerKey, Problem, Reader, Risk, Status, Warning,
+};
 
-use standin_cluster::{CheckStatus, NodeStatus, PORT, PeerKey, Problem, Status, Warning};
-
-use super::{beacons, key, may_be_served_by_another, nodes, routers, services};
-use crate::config::words::joined;
-
-pub(crate) const REPAIR_CHECK: &str =
-    "repair the service that the check tests, or correct the check and reload";
+use super::key::WrongKey;
+use super::step::Step;
+use super::{beacons, may_be_served_by_another, nodes, services};
 
 /// A sentence for each step. Nodes that need the same step share it.
-pub(crate) fn all(status: &Status) -> Vec<String> {
-    let mut steps: BTreeMap<String, Vec<&NodeStatus>> = BTreeMap::new();
-    for node in status.nodes.iter().filter(|_| status.config_file.is_some()) {
-        for step in node.problems.iter().filter_map(|problem| step(status, node, problem)) {
-            steps.entry(step).or_default().push(place_of_step(status, node));
+pub(crate) fn sentences(status: &Status, reader: Reader<'_>) -> Vec<String> {
+    let sentence = |step: Step| format!("Next step: {}.", step.describe(reader));
+    let mut all: Vec<_> =
+        status.risks().iter().filter_map(|risk| for_risk(status, risk)).map(sentence).collect();
+
+    let mut shared = shared_steps(status);
+    shared.sort_by_cached_key(|shared| shared.step.describe(reader));
+    for SharedStep { step, nodes } in shared {
+        all.push(format!("Next step for {}: {}.", nodes::listed(&nodes), step.describe(reader)));
+    }
+
+    all.extend(services::holder_check_steps(status).map(sentence));
+    all
+}
+
+/// A step, and the nodes that need it.
+struct SharedStep {
+    step: Step,
+    nodes: Vec<NodeName>,
+}
+
+fn shared_steps(status: &Status) -> Vec<SharedStep> {
+    let mut all: Vec<SharedStep> = Vec::new();
+    if status.config_file.is_none() {
+        return all;
+    }
+
+    let mut add = |step: Step, node: NodeName| match all.iter_mut().find(|shared| shared.step == step) {
+        Some(shared) if shared.nodes.contains(&node) => {}
+        Some(shared) => shared.nodes.push(node),
+        None => all.push(SharedStep { step, nodes: vec![node] }),
+    };
+    for node in &status.nodes {
+        for step in node.problems.iter().filter_map(|problem| for_problem(status, node, problem)) {
+            add(step, place_of_step(status, node).name());
         }
-        for interface in node.interfaces.iter().filter(|one| one.problem.is_some()) {
-            steps.entry(for_interface(&interface.name, Some(node))).or_default().push(node);
+        for interface in node.interfaces.iter().filter(|interface| interface.problem.is_some()) {
+            add(for_interface(&interface.name, Some(node)), node.name());
         }
     }
-    let sentence = |(step, mut nodes): (String, Vec<&NodeStatus>)| {
-        nodes.dedup_by_key(|node| node.number);
-        let names = joined(nodes.iter().map(|node| node.name()), ", ");
-        format!("Next step for node{} {names}: {step}.", if nodes.len() == 1 { "" } else { "s" })
-    };
-    let for_routers = status.typed_risks().into_iter().filter_map(|risk| routers::next_step(status, &risk));
-    let for_routers = for_routers.map(|step| format!("Next step: {step}."));
-    for_routers.chain(steps.into_iter().map(sentence)).chain(services::holder_check_advice(status)).collect()
+    all
 }
 
 /// The steps for one node's problems.
-pub(crate) fn for_node(status: &Status, node: &NodeStatus) -> Vec<String> {
+pub(crate) fn for_node(status: &Status, node: &NodeStatus) -> Vec<Step> {
     if status.config_file.is_none() {
         return Vec::new();
     }
-    let place = if place_of_step(status, node).number == node.number { "" } else { "for this host, " };
-    let steps = node.problems.iter().filter_map(|problem| step(status, node, problem));
-    steps.map(|step| format!("{place}{step}")).collect()
+
+    let steps = node.problems.iter().filter_map(|problem| for_problem(status, node, problem));
+    if place_of_step(status, node).number == node.number {
+        steps.collect()
+    } else {
+        steps.map(|step| Step::OnThisHost(Box::new(step))).collect()
+    }
 }
 
 /// The step for a warning whose text has none.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the text of a warning includes its remedy")]
-pub(crate) fn for_warning(status: &Status, warning: &Warning) -> Option<String> {
+pub(crate) fn for_warning(status: &Status, warning: &Warning) -> Option<Step> {
     match warning {
         Warning::InterfaceUnreachable { node, interface, .. } => {
             Some(for_interface(interface, status.node(node.number)))
         }
-        Warning::CheckDown { .. } => Some(REPAIR_CHECK.into()),
-        Warning::Unavailable { addresses, .. }
-            if addresses
-                .iter()
-                .filter_map(|one| status.address(*one))
-                .all(|one| services::awaited_stop(one).is_some()) =>
-        {
-            None
+        Warning::CheckDown { .. } => Some(Step::RepairCheck),
+        Warning::Unavailable { addresses, .. } => {
+            let mut addresses = addresses.iter().filter_map(|address| status.address(*address));
+            addresses.any(|address| services::awaited_stop(address).is_none()).then_some(Step::RepairService)
         }
-        Warning::Unavailable { .. } => Some("repair the service there, or drain that node".into()),
         _ => None,
     }
+}
+
+/// The step for a risk whose text has none.
+pub(super) fn for_risk(status: &Status, risk: &Risk) -> Option<Step> {
+    if let Risk::RouterSilent { node, .. } = risk {
+        return Some(Step::CheckRouter { node: *node });
+    }
+
+    let Risk::NoRoute { node, addresses, .. } = risk else { return None };
+    let first = status.address(*addresses.first()?)?;
+    let standby = first.eligible.iter().find(|other| **other != node.number);
+    Some(Step::RestoreRoute { address: first.address, standby: standby.map(|to| nodes::short(status, *to)) })
+}
+
+/// The step for a node in CTDB mode that has no majority.
+pub(crate) fn for_missing_majority(status: &Status) -> Option<Step> {
+    (status.majority == Some(false) && status.config_file.is_none()).then_some(Step::StartMoreNodes)
 }
 
 /// The node to work on for a problem of `node`. If most nodes have another key, it is this host's that needs replacing.
@@ -72,76 +109,71 @@ fn place_of_step<'a>(status: &'a Status, node: &'a NodeStatus) -> &'a NodeStatus
     if is_odd_one { status.node(status.this_node).unwrap_or(node) } else { node }
 }
 
-fn for_interface(name: &str, node: Option<&NodeStatus>) -> String {
-    if node
-        .is_some_and(|node| node.interfaces.iter().any(|one| one.name == name && one.has_lost_own_address()))
-    {
-        return format!(
-            "restore the host's own address on {name}. With NetworkManager, run `nmcli connection up NAME`, and see \
-             \"Network managers\" in docs/guides/network.md"
-        );
-    }
-    format!("check the configuration of {name}, its switch port and its VLAN")
-}
-
-fn step(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<String> {
-    if let Some((_, remedy)) = key::cause_and_remedy(status, node) {
-        return Some(remedy);
-    }
-    let port = status.configured_port.unwrap_or(PORT);
-    Some(if *problem == Problem::Lost {
-        for_lost(status, node, port)?
-    } else if let Problem::CannotVote { port } = problem {
-        format!("open port {port} for UDP and TCP in the firewall there")
-    } else if matches!(problem, Problem::Unhealthy { .. }) {
-        for_unhealthy(node)
-    } else if *problem == (Problem::Drained { seconds_left: None }) {
-        let when = if may_be_served_by_another(status) {
-            "once no other program serves the addresses"
-        } else {
-            "after the maintenance"
-        };
-        format!("{when}, run `standin undrain {}`", nodes::short(status, node.number))
-    } else if *problem == Problem::FewerAddresses {
-        "run `standin apply` on a host that has the current standin.toml, or copy that and run `standin reload` there".into()
-    } else if *problem == Problem::Starting {
-        "wait for the first results of the checks".into()
+fn for_interface(name: &str, node: Option<&NodeStatus>) -> Step {
+    let mut interfaces = node.into_iter().flat_map(|node| &node.interfaces);
+    if interfaces.any(|interface| interface.name == name && interface.has_lost_own_address()) {
+        Step::RestoreOwnAddress { interface: name.into() }
     } else {
-        return None;
-    })
+        Step::CheckInterface { interface: name.into() }
+    }
 }
 
-fn for_lost(status: &Status, node: &NodeStatus, port: u16) -> Option<String> {
+fn for_problem(status: &Status, node: &NodeStatus, problem: &Problem) -> Option<Step> {
+    if let Some(wrong_key) = WrongKey::of(status, node) {
+        return Some(Step::ReplaceKey(wrong_key));
+    }
+
+    match problem {
+        Problem::Lost => for_lost(status, node),
+        Problem::CannotVote { port } => Some(Step::OpenPort { port: *port }),
+        Problem::Unhealthy { .. } => Some(for_unhealthy(node)),
+        Problem::Drained { seconds_left: None } => Some(Step::Undrain {
+            node: nodes::short(status, node.number),
+            is_switch_over: may_be_served_by_another(status),
+        }),
+        Problem::FewerAddresses => Some(Step::UpdateConfiguration),
+        Problem::Starting => Some(Step::AwaitChecks),
+        Problem::Drained { seconds_left: Some(_) }
+        | Problem::NoAnswer
+        | Problem::OtherNodeList
+        | Problem::ObsoleteVersion
+        | Problem::ShuttingDown
+        | Problem::Stopped
+        | Problem::Banned
+        | Problem::NoMajority => None,
+    }
+}
+
+fn for_lost(status: &Status, node: &NodeStatus) -> Option<Step> {
     let has_remedy = |warning: &Warning| {
         matches!(warning, Warning::NothingArrives { .. })
-            || matches!(warning, Warning::Disconnected { nodes, .. } if nodes.iter().any(|one| one.number == node.number))
+            || matches!(warning, Warning::Disconnected { nodes, .. } if nodes.iter().any(|end| end.number == node.number))
     };
+    let port = status.configured_port.unwrap_or(PORT);
     let sends_beacons = status.beacons.iter().any(|link| link.reaches.contains(&node.number));
-    Some(if may_be_served_by_another(status) && !sends_beacons {
-        format!(
-            "once no other program serves the addresses there, start its daemon, and check that the network passes port {port}"
-        )
+
+    if may_be_served_by_another(status) && !sends_beacons {
+        Some(Step::StartAfterSwitchOver { port })
     } else if node.shut_down_unix_micros.is_some() {
-        "run `systemctl start standin` there".into()
+        Some(Step::StartDaemon)
     } else if status.warnings.iter().any(has_remedy) {
-        return None;
+        None
     } else if sends_beacons || beacons::serves_unheard(status, node) {
-        format!(
-            "beacons show that the daemon runs, so check the network between the nodes' own addresses, \
-             and that port {port} is open for UDP and TCP"
-        )
+        Some(Step::CheckNodeNetwork { port })
     } else {
-        format!("check that the host is on, that its daemon runs, and that the network passes port {port}")
-    })
+        Some(Step::CheckHost { port })
+    }
 }
 
-fn for_unhealthy(node: &NodeStatus) -> String {
-    let down = joined(node.interfaces.iter().filter(|one| !one.up).map(|one| &one.name), ", ");
+fn for_unhealthy(node: &NodeStatus) -> Step {
+    let down = node.interfaces.iter().filter(|interface| !interface.up);
+    let interfaces: Vec<_> = down.map(|interface| interface.name.clone()).collect();
+
     if node.checks.iter().any(CheckStatus::makes_unhealthy) {
-        REPAIR_CHECK.into()
-    } else if down.is_empty() {
-        "run `standin status` there for the cause".into()
+        Step::RepairCheck
+    } else if interfaces.is_empty() {
+        Step::AskNode
     } else {
-        format!("check that {down} exists and is up, then its cable and switch port")
+        Step::CheckLinks { interfaces }
     }
 }

@@ -168,7 +168,9 @@ pub(crate) fn are_of_two_clusters(one: &HostList, other: &HostList) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{OnDisk, troubles};
+    use standin_cluster::Reader;
+
+    use super::super::{OnDisk, warnings};
     use super::*;
 
     /// Node 0 has survived its partner. Of the new nodes 2 and 3, only the first runs.
@@ -188,15 +190,20 @@ mod tests {
 
     /// Whether each warning has its usual text.
     fn are_usual(status: &Status) -> Vec<bool> {
-        let texts = troubles(status, &OnDisk::default());
-        status.warnings.iter().zip(texts).map(|(warning, text)| warning.to_string() == text).collect()
+        let texts = warnings::sentences(status, &OnDisk::default(), Reader::OPERATOR);
+        status
+            .warnings
+            .iter()
+            .zip(texts)
+            .map(|(warning, text)| warning.describe(Reader::OPERATOR) == text)
+            .collect()
     }
 
     #[test]
     fn a_change_that_waits_for_an_absent_node_names_it() {
         let mut status = growing_pair();
         let remedy = "start node 3 (10.0.0.4), or remove it from `nodes`";
-        let texts = troubles(&status, &OnDisk::default());
+        let texts = warnings::sentences(&status, &OnDisk::default(), Reader::OPERATOR);
         assert!(texts[0].contains(remedy) && texts[1].contains(remedy), "{texts:?}");
 
         // With its partner, a node of a pair can give the running node a vote.

@@ -1,9 +1,11 @@
 //! The names and states of nodes in words.
 
 use serde_json::{Value, json};
-use standin_cluster::{CheckStatus, NodeStatus, Problem, Status};
+use standin_cluster::{Audience, CheckStatus, NodeName, NodeStatus, Problem, Reader, Status, rounded_up};
 
-use super::{beacons, key, times};
+use super::key::WrongKey;
+use super::{beacons, times};
+use crate::config::words::joined;
 
 /// Adds `FIELD_name` for each of these fields of a JSON object that has the number of a node with a name.
 pub(crate) fn with_names(status: &Status, fields: &[&str], mut object: Value) -> Value {
@@ -26,44 +28,145 @@ pub(crate) fn short(status: &Status, number: u32) -> String {
     status.node(number).and_then(|node| node.host_name).map_or_else(|| number.to_string(), String::from)
 }
 
-/// A node's problems in words. If it seems lost because of its key, that is named.
-pub(crate) fn problems(status: &Status, node: &NodeStatus) -> Vec<String> {
-    match status.key.as_ref().filter(|_| !node.up).and_then(|key| key::mismatch(key, node.address)) {
-        Some(mismatch) => vec![format!("lost: it {mismatch}")],
-        None if node.problems == [Problem::Lost] && beacons::serves_unheard(status, node) => {
-            vec!["lost: no heartbeats, but it still serves".into()]
+/// `node A`, or `nodes A, B`.
+pub(super) fn listed(nodes: &[NodeName]) -> String {
+    format!("{} {}", if nodes.len() == 1 { "node" } else { "nodes" }, joined(nodes, ", "))
+}
+
+/// A node's problems, or what the rest of the status knows better.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum NodeState {
+    /// It seems lost because of its key.
+    WrongKey(WrongKey),
+    ShutDown {
+        unix_seconds: i64,
+    },
+    /// Its heartbeats are missing, but its beacons say that it serves.
+    ServesUnheard,
+    /// None if it is well.
+    Problems(Vec<Problem>),
+}
+
+impl NodeState {
+    pub(super) fn of(status: &Status, node: &NodeStatus) -> Self {
+        if let Some(unix_micros) = node.shut_down_unix_micros
+            && node.problems == [Problem::Lost]
+            && !status.has_wrong_key(node)
+        {
+            return Self::ShutDown { unix_seconds: unix_micros / 1_000_000 };
         }
-        None => node.problems.iter().map(Problem::to_string).collect(),
+        Self::of_problems(status, node)
     }
+
+    /// The same, but a node that was shut down counts as lost.
+    fn of_problems(status: &Status, node: &NodeStatus) -> Self {
+        if let Some(wrong_key) = WrongKey::of(status, node) {
+            Self::WrongKey(wrong_key)
+        } else if node.problems == [Problem::Lost] && beacons::serves_unheard(status, node) {
+            Self::ServesUnheard
+        } else {
+            Self::Problems(node.problems.clone())
+        }
+    }
+
+    /// Whether the reader cannot tell the two apart.
+    pub(super) fn is_alike(&self, other: &Self, reader: Reader<'_>) -> bool {
+        let (Self::Problems(own), Self::Problems(others)) = (self, other) else { return self == other };
+
+        own.len() == others.len()
+            && own.iter().zip(others).all(|pair| match pair {
+                (Problem::Drained { seconds_left: own }, Problem::Drained { seconds_left: other }) => {
+                    own.map(rounded_up) == other.map(rounded_up)
+                }
+                (Problem::Unhealthy { reason: Some(own) }, Problem::Unhealthy { reason: Some(other) })
+                    if reader.audience != Audience::Operator =>
+                {
+                    own.withheld() == other.withheld()
+                }
+                (own, other) => own == other,
+            })
+    }
+
+    fn clauses(&self, reader: Reader<'_>) -> Vec<String> {
+        match self {
+            Self::WrongKey(key) => vec![format!("lost: it {}: {}", key.cause(), key.remedy(reader))],
+            Self::ShutDown { unix_seconds } => {
+                let time = times::timestamp_of(unix_seconds * 1_000_000);
+                vec![format!("shut down at {} UTC", times::moment(&time))]
+            }
+            Self::ServesUnheard => vec!["lost: no heartbeats, but it still serves".into()],
+            Self::Problems(problems) => problems.iter().map(|problem| problem.describe(reader)).collect(),
+        }
+    }
+
+    fn describe(&self, reader: Reader<'_>) -> String {
+        let clauses = self.clauses(reader);
+        if clauses.is_empty() { "ok".into() } else { clauses.join("; ") }
+    }
+
+    /// Without the remedy for a wrong key, which is too long for a table.
+    pub(super) fn short(&self, reader: Reader<'_>) -> String {
+        if let Self::WrongKey(key) = self {
+            format!("lost: it {}", key.cause())
+        } else {
+            self.describe(reader)
+        }
+    }
+}
+
+/// A node's problems in words. If it seems lost because of its key, that is named.
+pub(crate) fn problems(status: &Status, node: &NodeStatus, reader: Reader<'_>) -> Vec<String> {
+    NodeState::of_problems(status, node).clauses(reader)
 }
 
 /// `ok`, or a node's problems on one line.
-pub(crate) fn state(status: &Status, node: &NodeStatus) -> String {
-    match node
-        .shut_down_unix_micros
-        .filter(|_| node.problems == [Problem::Lost] && !status.has_wrong_key(node))
-    {
-        Some(at) => format!("shut down at {} UTC", times::moment(&times::timestamp_of(at))),
-        None if node.problems.is_empty() => "ok".to_owned(),
-        None => problems(status, node).join("; "),
+pub(crate) fn state(status: &Status, node: &NodeStatus, reader: Reader<'_>) -> String {
+    NodeState::of(status, node).describe(reader)
+}
+
+/// The same for a table.
+pub(crate) fn short_state(status: &Status, node: &NodeStatus, reader: Reader<'_>) -> String {
+    NodeState::of(status, node).short(reader)
+}
+
+/// A node's state without its explanation.
+pub(crate) fn brief_state(status: &Status, node: &NodeStatus, reader: Reader<'_>) -> String {
+    if node.shut_down_unix_micros.is_some() {
+        "shut down".into()
+    } else if WrongKey::of(status, node).is_some() {
+        brief_problem(&Problem::Lost, reader)
+    } else if node.problems.is_empty() {
+        "ok".into()
+    } else {
+        joined(node.problems.iter().map(|problem| brief_problem(problem, reader)), ", ")
     }
 }
 
-/// The same without the remedy for a wrong key, which is too long for a table.
-pub(crate) fn short_state(status: &Status, node: &NodeStatus) -> String {
-    match key::cause_and_remedy(status, node) {
-        Some((cause, _)) => format!("lost: it {cause}"),
-        None => state(status, node),
+fn brief_problem(problem: &Problem, reader: Reader<'_>) -> String {
+    match problem {
+        Problem::Lost => "lost".into(),
+        Problem::ObsoleteVersion => "runs a release before 0.8.0".into(),
+        Problem::Unhealthy { .. } => "unhealthy".into(),
+        Problem::CannotVote { .. } => "cannot vote".into(),
+        Problem::NoAnswer
+        | Problem::OtherNodeList
+        | Problem::Starting
+        | Problem::ShuttingDown
+        | Problem::Drained { .. }
+        | Problem::Stopped
+        | Problem::Banned
+        | Problem::NoMajority
+        | Problem::FewerAddresses => problem.describe(reader),
     }
 }
 
 /// A check's state in words.
-pub(crate) fn check_state(check: &CheckStatus) -> String {
+pub(crate) fn check_state(check: &CheckStatus, reader: Reader<'_>) -> String {
     match check.up {
         None => "not run yet".to_owned(),
         Some(true) => "up".to_owned(),
         Some(false) if check.failure.is_empty() => "down, recovering".to_owned(),
-        Some(false) => format!("down: {}", check.failure),
+        Some(false) => format!("down: {}", check.failure.show(reader)),
     }
 }
 

@@ -1,20 +1,12 @@
 //! Sentences about the quorum, the fence, the timing and the log.
 
-use standin_cluster::{Status, Warning};
+use standin_cluster::{Reader, Status, Warning};
 
 use super::{beacons, forced_quorum, node_lists};
 
 /// The warning for a node that follows CTDB's rules. It does not affect the exit status.
 pub(crate) fn without_leases(status: &Status) -> Option<String> {
     status.no_leases.as_ref().map(|why| format!("split brain is possible, because {why}"))
-}
-
-/// The remedy for a node in CTDB mode that has no majority.
-pub(crate) fn serving_without_majority(status: &Status) -> Option<&'static str> {
-    (status.majority == Some(false) && status.config_file.is_none()).then_some(
-        "start more nodes. If those are down for certain, restart this daemon with --no-quorum (STANDIN_NO_QUORUM=1), which \
-         permits split brain",
-    )
 }
 
 pub(crate) fn majority(status: &Status) -> String {
@@ -33,14 +25,25 @@ pub(crate) fn majority(status: &Status) -> String {
     format!("{up} of {all} {nodes} are up: {rule}.")
 }
 
-/// The fence of this node, and of each node that has fallen back or uses another.
-pub(crate) fn fences(status: &Status) -> Vec<String> {
+/// The fence of this node, and the [unusual](unusual_fences) ones.
+pub(crate) fn fences(status: &Status, reader: Reader<'_>) -> Vec<String> {
     let Some(own) = status.fence else { return Vec::new() };
     let is_witness = status.node(status.this_node).is_some_and(|node| node.witness);
+
     let mut lines =
         vec![format!("Fence: {}.", if is_witness { "none needed on a witness" } else { own.name() })];
+    lines.extend(unusual_fences(status, reader));
+    lines
+}
+
+/// The fence of each node that has fallen back, or uses another than this node.
+pub(super) fn unusual_fences(status: &Status, reader: Reader<'_>) -> Vec<String> {
+    let Some(own) = status.fence else { return Vec::new() };
+
+    let mut lines = Vec::new();
     for node in &status.nodes {
         if let Some(why) = &node.fence_fallback {
+            let why = why.show(reader);
             lines.push(format!("Fence of node {}: guard; packets cannot be dropped: {why}.", node.name()));
         } else if let Some(other) = node.fence.filter(|fence| *fence != own) {
             lines.push(format!("Fence of node {}: {}.", node.name(), other.name()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_cluster::{Risk, RouterState, Status, summarise};
+use standin_cluster::{RouterState, Status, summarise};
 
 use super::nodes;
 use crate::config::words::joined;
@@ -24,21 +24,6 @@ fn with_state(
 pub(crate) fn unreached(status: &Status) -> Option<String> {
     let is_risk = |state| matches!(state, RouterState::NoRoute | RouterState::RouterSilent);
     summarise(with_state(status, is_risk).map(|(address, _)| address))
-}
-
-pub(crate) fn next_step(status: &Status, risk: &Risk) -> Option<String> {
-    if let Risk::RouterSilent { node, .. } = risk {
-        return Some(format!("run `standin check --router` on node {node}"));
-    }
-    let Risk::NoRoute { node, addresses, .. } = risk else { return None };
-    let first = status.address(*addresses.first()?)?;
-    let standby = first.eligible.iter().find(|other| **other != node.number);
-    let command =
-        standby.map(|to| format!(", or run `standin move {} {}`", first.address, nodes::short(status, *to)));
-    Some(format!(
-        "restore the route{}. If this is intended, set `watch-router = false`",
-        command.unwrap_or_default()
-    ))
 }
 
 /// Where the watch is blind. A holder that never had a route looks like a working one whose clients are all on the link, so

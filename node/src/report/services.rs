@@ -1,11 +1,11 @@
 //! What the status says about the units and holder's checks of addresses.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::collections::BTreeSet;
 
 use standin_cluster::{AddressStatus, HookWait, RemarkKind, ServiceState, ServiceStatus, Status, summarise};
 
 use super::nodes;
+use super::step::Step;
 
 /// The unit that an address waits for before it leaves its holder.
 pub(crate) fn awaited_stop(one: &AddressStatus) -> Option<&ServiceStatus> {
@@ -41,16 +41,23 @@ pub(crate) fn pending_hook(status: &Status, address: &AddressStatus) -> Option<S
 
 /// A note for each reason that hooks wait for.
 fn waiting_hooks(status: &Status) -> impl Iterator<Item = String> {
-    let mut waiting: BTreeMap<String, Vec<IpAddr>> = BTreeMap::new();
+    let mut groups: Vec<Vec<&AddressStatus>> = Vec::new();
     for address in &status.addresses {
-        if address.pending_hook.as_ref().is_some_and(|hook| hook.waits_for.is_some())
-            && let Some(text) = pending_hook(status, address)
-        {
-            waiting.entry(text).or_default().push(address.address);
+        if address.pending_hook.as_ref().is_none_or(|hook| hook.waits_for.is_none()) {
+            continue;
+        }
+        let alike = groups.iter_mut().find(|group| {
+            group[0].pending_hook == address.pending_hook && group[0].assigned_to() == address.assigned_to()
+        });
+        match alike {
+            Some(group) => group.push(address),
+            None => groups.push(vec![address]),
         }
     }
-    waiting.into_iter().map(|(text, addresses)| {
-        format!("Note: for {}, {text}.", summarise(addresses.into_iter()).unwrap_or_default())
+
+    groups.into_iter().filter_map(|group| {
+        let addresses = summarise(group.iter().map(|address| address.address))?;
+        Some(format!("for {addresses}, {}.", pending_hook(status, group[0])?))
     })
 }
 
@@ -58,10 +65,10 @@ fn waiting_hooks(status: &Status) -> impl Iterator<Item = String> {
 pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
     let mut notes: BTreeSet<String> = waiting_hooks(status).collect();
     for node in &status.nodes {
-        for remark in node.remarks.iter().filter(|it| it.kind == RemarkKind::PartFailed) {
+        for remark in node.remarks.iter().filter(|remark| remark.kind == RemarkKind::PartFailed) {
             notes.insert(format!(
-                "Note: {}, an optional part of {}, has failed on node {}. If the service needs it, list it in `units`.",
-                remark.detail,
+                "{}, an optional part of {}, has failed on node {}. If the service needs it, list it in `units`.",
+                remark.unit().unwrap_or_default(),
                 remark.name,
                 node.name()
             ));
@@ -70,7 +77,7 @@ pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
     for one in &status.addresses {
         if let Some((unit, outage)) = awaited_stop(one).zip(one.service_outage.as_ref()) {
             notes.insert(format!(
-                "Note: unit {} is still stopping on node {}, and its address waits for that, so far for {} s. Clients may get no \
+                "unit {} is still stopping on node {}, and its address waits for that, so far for {} s. Clients may get no \
                  service meanwhile: a shorter `stop-timeout` limits that time.",
                 unit.name,
                 nodes::name(status, unit.node),
@@ -82,7 +89,7 @@ pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
             let guess =
                 if is_service { "tests a service that should run on every node" } else { "marks a role" };
             notes.insert(format!(
-                "Note: the nodes guess that check {check} {guess}. Declare it with `role = true` if it should pass on one \
+                "the nodes guess that check {check} {guess}. Declare it with `role = true` if it should pass on one \
                  node only, or else with `alarm = \"any-down\"`."
             ));
         }
@@ -90,10 +97,10 @@ pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
     notes
 }
 
-/// Advice for each ordinary check that is down on a standby of an address with units, and up on its holder, unless
+/// A step for each ordinary check that is down on a standby of an address with units, and up on its holder, unless
 /// it has passed on a standby before.
-pub(crate) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
-    let mut advice = BTreeSet::new();
+pub(super) fn holder_check_steps(status: &Status) -> impl Iterator<Item = Step> {
+    let mut checks = BTreeSet::new();
     for one in
         status.addresses.iter().filter(|one| !one.follows_role && one.services.iter().any(|it| !it.is_check))
     {
@@ -105,12 +112,9 @@ pub(crate) fn holder_check_advice(status: &Status) -> BTreeSet<String> {
             if !status.standby_checks.contains(&check.name)
                 && all.any(|it| it.name == check.name && it.up == Some(false))
             {
-                advice.insert(format!(
-                    "Next step: if check {} tests a service in `units`, give it `only-on-holder = true`.",
-                    check.name
-                ));
+                checks.insert(&check.name);
             }
         }
     }
-    advice
+    checks.into_iter().map(|check| Step::RunOnlyOnHolder { check: check.clone() })
 }

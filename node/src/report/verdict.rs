@@ -1,7 +1,7 @@
 //! The verdict on a cluster: how urgent its state is, and why in one sentence.
 
 use serde::Serialize;
-use standin_cluster::{NodeStatus, Problem, Risk, Status, Warning, summarise};
+use standin_cluster::{Level, Risk, Status, Warning, summarise};
 
 use super::{OnDisk, Tone, is_paused, may_be_served_by_another, routers, services};
 use crate::config::words::{counted, joined};
@@ -17,80 +17,18 @@ pub(crate) struct Verdict {
 
 impl Verdict {
     pub(crate) fn of(status: &Status) -> Self {
-        let level = Level::of(status);
-        let (label, tone) = level.label();
-        let label =
-            if level == Level::Starting && activity(status) == "stopping" { "STOPPING" } else { label };
+        let level = status.level();
+        let (label, tone) = match level {
+            Level::Healthy => ("HEALTHY", Tone::Good),
+            Level::Starting if is_only_stopping(status) => ("STOPPING", Tone::Planned),
+            Level::Starting => ("STARTING", Tone::Planned),
+            Level::Maintenance => ("MAINTENANCE", Tone::Planned),
+            Level::Risk => ("AT RISK", Tone::Warning),
+            Level::Outage => ("OUTAGE", Tone::Bad),
+            Level::Unknown => ("UNKNOWN", Tone::Warning),
+        };
         Self { level, label, tone, sentence: sentence(status, level) }
     }
-}
-
-/// The names in JSON are part of the released interface.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Level {
-    Healthy,
-    /// Healthy, but a service has yet to come up.
-    Starting,
-    /// All that is not as usual has been ordered by an operator.
-    Maintenance,
-    /// Clients are served, but something has failed, or would after one more fault.
-    Risk,
-    Outage,
-    /// This node has no quorum, and others have one.
-    Unknown,
-}
-
-impl Level {
-    pub(crate) fn of(status: &Status) -> Self {
-        let is_split = status.warnings.iter().any(|one| matches!(one, Warning::SplitBrain { .. }));
-        match super::nagios::result(status, &OnDisk::default()).0 {
-            2 => Self::Outage,
-            3 => Self::Unknown,
-            _ if is_split => Self::Outage,
-            0 if status.unavailable().next().is_some() => Self::Starting,
-            0 => Self::Healthy,
-            _ if is_only_maintenance(status) => Self::Maintenance,
-            _ => Self::Risk,
-        }
-    }
-
-    const fn label(self) -> (&'static str, Tone) {
-        match self {
-            Self::Healthy => ("HEALTHY", Tone::Good),
-            Self::Starting => ("STARTING", Tone::Planned),
-            Self::Maintenance => ("MAINTENANCE", Tone::Planned),
-            Self::Risk => ("AT RISK", Tone::Warning),
-            Self::Outage => ("OUTAGE", Tone::Bad),
-            Self::Unknown => ("UNKNOWN", Tone::Warning),
-        }
-    }
-}
-
-/// Whether a node has problems, and all are an operator's doing.
-pub(crate) fn is_in_maintenance(node: &NodeStatus) -> bool {
-    let is_planned = |problem: &Problem| {
-        matches!(problem, Problem::Drained { .. } | Problem::Stopped | Problem::ShuttingDown)
-    };
-    node.shut_down_unix_micros.is_some() || !node.problems.is_empty() && node.problems.iter().all(is_planned)
-}
-
-fn is_only_maintenance(status: &Status) -> bool {
-    let has_planned_node = status.nodes.iter().any(is_in_maintenance);
-    // A node in maintenance is no standby, and after a shutdown no voter.
-    let follows = |risk: &Risk| {
-        has_planned_node
-            && (matches!(risk, Risk::NoSpareVote { .. })
-                || matches!(risk, Risk::NoStandby { failing, .. } if failing.is_empty()))
-    };
-    let is_planned = |warning: &Warning| {
-        matches!(warning, Warning::Paused { .. })
-            || status.reload_expected && matches!(warning, Warning::NotReloaded { .. })
-    };
-    status.majority != Some(false)
-        && status.nodes.iter().all(|node| node.problems.is_empty() || is_in_maintenance(node))
-        && status.warnings.iter().all(is_planned)
-        && status.typed_risks().iter().all(follows)
 }
 
 fn sentence(status: &Status, level: Level) -> String {
@@ -132,7 +70,7 @@ fn sentence(status: &Status, level: Level) -> String {
 }
 
 fn maintenance(status: &Status) -> String {
-    let planned: Vec<_> = status.nodes.iter().filter(|node| is_in_maintenance(node)).collect();
+    let planned: Vec<_> = status.nodes.iter().filter(|node| node.is_in_maintenance()).collect();
     let nodes = match planned[..] {
         [] => None,
         [only] if only.drained().is_some() => Some(format!("node {} is drained", only.name())),
@@ -145,7 +83,7 @@ fn maintenance(status: &Status) -> String {
 
 fn weakness(status: &Status) -> String {
     let failed: Vec<_> =
-        status.nodes.iter().filter(|node| !node.problems.is_empty() && !is_in_maintenance(node)).collect();
+        status.nodes.iter().filter(|node| !node.problems.is_empty() && !node.is_in_maintenance()).collect();
     let problems = status.warnings.iter().filter(|one| !matches!(one, Warning::Paused { .. })).count();
     match failed[..] {
         [only] if !only.up => format!("node {} is lost", only.name()),
@@ -153,7 +91,7 @@ fn weakness(status: &Status) -> String {
         [] if problems > 0 => {
             format!("there {}", if problems == 1 { "is a problem" } else { "are problems" })
         }
-        [] if status.typed_risks().iter().all(|risk| matches!(risk, Risk::RecorderStopped { .. })) => {
+        [] if status.risks().iter().all(|risk| matches!(risk, Risk::RecorderStopped { .. })) => {
             "a flight recorder has stopped".to_owned()
         }
         [] if status.nodes.iter().any(|node| node.unsafe_files.is_some()) => {
@@ -162,7 +100,7 @@ fn weakness(status: &Status) -> String {
         [] if status.nodes.iter().any(|node| !node.local_routes.is_empty()) => {
             "hosts can answer without a lease".to_owned()
         }
-        [] if status.typed_risks().iter().any(|risk| matches!(risk, Risk::FenceFallback { .. })) => {
+        [] if status.risks().iter().any(|risk| matches!(risk, Risk::FenceFallback { .. })) => {
             "a host has no packet fence".to_owned()
         }
         [] => "the next fault may end that".to_owned(),
@@ -177,8 +115,12 @@ pub(crate) fn lacking(status: &Status) -> &'static str {
 
 /// What the services of a healthy cluster's unavailable addresses are doing.
 pub(crate) fn activity(status: &Status) -> &'static str {
-    let mut unavailable = status.addresses.iter().filter(|one| !one.is_available());
-    if unavailable.all(|one| services::awaited_stop(one).is_some()) { "stopping" } else { "starting" }
+    if is_only_stopping(status) { "stopping" } else { "starting" }
+}
+
+fn is_only_stopping(status: &Status) -> bool {
+    let mut unavailable = status.addresses.iter().filter(|address| !address.is_available());
+    unavailable.all(|address| services::awaited_stop(address).is_some())
 }
 
 /// The last line of `standin status` in a pipe.
@@ -227,7 +169,7 @@ pub(crate) fn summary(status: &Status, on_disk: &OnDisk) -> String {
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::AddressStatus;
+    use standin_cluster::{AddressStatus, NodeStatus, Private, Problem, Reader};
 
     use super::*;
 
@@ -245,15 +187,16 @@ mod tests {
     #[test]
     fn maintenance_risk_and_outage_are_told_apart() {
         let verdict = |status: &Status| {
-            format!("{}: {}", Level::of(status).label().0, sentence(status, Level::of(status)))
+            let Verdict { label, sentence, .. } = Verdict::of(status);
+            format!("{label}: {sentence}")
         };
         let mut status = pair();
         assert_eq!(verdict(&status), "HEALTHY: 192.0.2.10 is served, and 2 nodes are up.");
         (status.nodes[1].problems, status.addresses[0].eligible) =
             (vec![Problem::Drained { seconds_left: None }], vec![0]);
         assert_eq!(verdict(&status), "MAINTENANCE: node 1 (10.0.0.2) is drained; 192.0.2.10 is served.");
-        status.nodes[0].cannot_restart = Some("its key is missing".into());
-        assert_eq!(Level::of(&status), Level::Risk, "maintenance hides no other risk");
+        status.nodes[0].cannot_restart = Some(Private::new("its key is missing"));
+        assert_eq!(status.level(), Level::Risk, "maintenance hides no other risk");
         (status.nodes[1].problems, status.nodes[1].up) = (vec![Problem::Lost], false);
         assert_eq!(verdict(&status), "AT RISK: 192.0.2.10 is served, but node 1 (10.0.0.2) is lost.");
         status.addresses[0].node = None;
@@ -264,8 +207,8 @@ mod tests {
             verdict(&status),
             "OUTAGE: no node serves 192.0.2.10, because every running node is drained."
         );
-        let findings = crate::report::findings::all(&status, &OnDisk::default(), None);
-        let first = |words| findings.iter().position(|(_, _, text)| text.contains(words)).unwrap();
+        let findings = crate::report::findings::lines(&status, &OnDisk::default(), Reader::OPERATOR);
+        let first = |words| findings.iter().position(|line| line.text.contains(words)).unwrap();
         assert!(first("another program, such as keepalived") < first("standin undrain 0"), "{findings:?}");
     }
 }

@@ -5,6 +5,8 @@
 //!
 //! Nothing waits for the disk, and only the history suffers if it is full: what cannot be written is lost.
 
+mod lines;
+
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -16,14 +18,13 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use standin_cluster::{MoveRecord, MoveStage};
+use standin_cluster::{Cause, MoveRecord, MoveStage, Reader};
 
-use super::private_files::{self, private_path, public_reason};
+use self::lines::{Entry, Line};
+use super::private_files::{self, private_path};
 use crate::os::atomic_file::{self, Durability};
-use crate::os::blocking;
 use crate::os::mutex::lock;
+use crate::os::{blocking, instance};
 
 /// Moves that are kept.
 pub(crate) const KEPT: usize = 1000;
@@ -35,7 +36,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// One move of one address.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Move {
     /// When it began, as the log writes times.
     pub time: String,
@@ -45,32 +46,36 @@ pub struct Move {
     pub from: Option<u32>,
     /// The node that has it now; none if no node has. The same as before if it was repaired there.
     pub to: Option<u32>,
-    /// For people.
-    pub why: String,
+    /// Its cause.
+    pub why: Cause,
 }
 
-/// A line of the file: a move, and what only a `standin.toml` cluster records about it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+impl Move {
+    /// The line that a daemon in CTDB mode sends to an operator on another host. [`parse`] reads it.
+    pub(crate) fn to_wire(&self) -> serde_json::Result<String> {
+        serde_json::to_string(&Line::without_reason(&self.clone().into(), Reader::OPERATOR))
+    }
+}
+
+/// A move, and what only a `standin.toml` cluster records about it.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Record {
-    #[serde(flatten)]
     pub(crate) moved: Move,
     /// The addresses of the two nodes. Their numbers may mean other hosts by now.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) from_address: Option<IpAddr>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) to_address: Option<IpAddr>,
     /// The downtime that ended with it, if known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) down_seconds: Option<f64>,
     /// That is an upper bound.
-    #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) at_most: bool,
-    #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) stage: MoveStage,
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
+impl Record {
+    /// What `standin why --json` shows of it.
+    pub(crate) fn to_json(&self, reader: Reader<'_>) -> serde_json::Value {
+        serde_json::json!(Line::without_reason(self, reader))
+    }
 }
 
 impl From<Move> for Record {
@@ -134,33 +139,30 @@ pub fn read(file: &Path) -> io::Result<Vec<Move>> {
 
 /// The same with all fields. Reasons are complete if the caller may read the private file.
 pub(crate) fn read_records(file: &Path) -> io::Result<Vec<Record>> {
-    let mut records: Vec<Record> = read_lines(file)?;
-    let key = |one: &Move| (one.time.clone(), one.address, public_reason(&one.why));
-    let private: Vec<Move> = read_lines(&private_path(file)).unwrap_or_default();
-    let reasons: BTreeMap<_, _> = private.into_iter().map(|one| (key(&one), one.why)).collect();
-    for Record { moved, .. } in &mut records {
-        if let Some(why) = reasons.get(&key(moved)) {
-            moved.why.clone_from(why);
-        }
-    }
-    Ok(records)
+    Ok(read_entries(file)?.into_iter().map(Entry::into_record).collect())
 }
 
-fn read_lines<T: DeserializeOwned>(file: &Path) -> io::Result<Vec<T>> {
+fn read_entries(file: &Path) -> io::Result<Vec<Entry>> {
+    let public = read_lines(file)?;
+    let private = read_lines(&private_path(file)).unwrap_or_default();
+    Ok(lines::pair(public, &private))
+}
+
+fn read_lines(file: &Path) -> io::Result<Vec<Line>> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        text => Ok(parse_lines(&text?)),
+        text => Ok(lines::parse(&text?)),
     }
 }
 
 /// The moves in a text of that format. A torn line is skipped.
 #[must_use]
 pub fn parse(text: &[u8]) -> Vec<Move> {
-    parse_lines(text)
+    parse_records(text).into_iter().map(|record| record.moved).collect()
 }
 
-fn parse_lines<T: DeserializeOwned>(text: &[u8]) -> Vec<T> {
-    text.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
+fn parse_records(text: &[u8]) -> Vec<Record> {
+    lines::pair(lines::parse(text), &[]).into_iter().map(Entry::into_record).collect()
 }
 
 /// Appends to the file from a thread of its own.
@@ -221,31 +223,36 @@ fn write_all(file: &Path, mut lines: usize, moves: &Receiver<Vec<Record>>) {
         if let Err(error) = &written
             && !failed
         {
-            tracing::warn!(%error, "cannot write {}: `standin why` will not show later moves", file.display());
+            let why = instance::command("why");
+            tracing::warn!(%error, "cannot write {}: {why} will not show later moves", file.display());
         }
         failed = written.is_err();
     }
 }
 
-/// The lines of the public file for these moves, and those of the private file.
-fn encode(moves: &[Record]) -> io::Result<(String, String)> {
-    let (mut public, mut private) = (String::new(), String::new());
-    for one in moves {
-        let mut shown = one.clone();
-        shown.moved.why = public_reason(&one.moved.why);
-        public += &(serde_json::to_string(&shown)? + "\n");
-        if shown.moved.why != one.moved.why {
-            private += &(serde_json::to_string(one)? + "\n");
+/// What the two files have of some moves.
+#[derive(Default)]
+struct Texts {
+    public: String,
+    private: String,
+}
+
+fn encode(entries: impl Iterator<Item = Entry>) -> io::Result<Texts> {
+    let mut texts = Texts::default();
+    for Entry { public, private } in entries {
+        texts.public += &(serde_json::to_string(&public)? + "\n");
+        if let Some(private) = private {
+            texts.private += &(serde_json::to_string(&private)? + "\n");
         }
     }
-    Ok((public, private))
+    Ok(texts)
 }
 
 fn append(file: &Path, moves: &[Record]) -> io::Result<()> {
     if let Some(folder) = file.parent() {
         fs::create_dir_all(folder)?;
     }
-    let (public, private) = encode(moves)?;
+    let Texts { public, private } = encode(moves.iter().map(Entry::new))?;
     let details = match private.is_empty() {
         true => Ok(()),
         false => append_lines(&private_path(file), 0o600, &private)
@@ -272,30 +279,30 @@ fn append_lines(file: &Path, mode: u32, lines: &str) -> io::Result<()> {
 
 /// Leaves the last moves only.
 fn shorten(file: &Path) -> io::Result<usize> {
-    let moves = read_records(file)?;
-    let kept = &moves[moves.len().saturating_sub(KEPT)..];
-    replace(file, kept).map(|()| kept.len())
+    let mut entries = read_entries(file)?;
+    let kept = entries.split_off(entries.len().saturating_sub(KEPT));
+    let count = kept.len();
+    replace(file, kept).map(|()| count)
 }
 
 /// Files of 0.3.0 and earlier have the output of checks in the public file. This moves it into the private one.
 fn withhold_old_output(file: &Path) -> io::Result<()> {
     let _ = fs::remove_file(file.with_extension("new"));
     let text = fs::read(file).unwrap_or_default();
-    let has_output = |line: &str| {
-        // A torn line may have some too.
-        let why = serde_json::from_str::<Move>(line).map_or_else(|_| line.into(), |one| one.why);
-        public_reason(&why) != why
-    };
-    if String::from_utf8_lossy(&text).lines().any(has_output) {
-        replace(file, &read_records(file)?)
+    if String::from_utf8_lossy(&text).lines().any(lines::shows_old_output) {
+        replace(file, read_entries(file)?)
     } else {
         Ok(())
     }
 }
 
-/// Replaces each of the two files atomically.
-fn replace(file: &Path, moves: &[Record]) -> io::Result<()> {
-    let (public, private) = encode(moves)?;
+/// Replaces each of the two files atomically. The lines keep the words of the release that has written them.
+fn replace(file: &Path, mut entries: Vec<Entry>) -> io::Result<()> {
+    for entry in &mut entries {
+        entry.withhold_old_output();
+    }
+
+    let Texts { public, private } = encode(entries.into_iter())?;
     private_files::replace(&private_path(file), private.as_bytes())?;
     atomic_file::replace(file, public.as_bytes(), 0o666, Durability::Durable)
 }
@@ -306,7 +313,8 @@ mod tests {
 
     fn moved(number: u32) -> Record {
         let (time, address) = (crate::os::log::timestamp(), IpAddr::from([192, 0, 2, 1]));
-        Move { time, address, from: Some(number), to: None, why: "node 1 was lost".into() }.into()
+        Move { time, address, from: Some(number), to: None, why: Cause::of_stored("node 1 was lost", None) }
+            .into()
     }
 
     #[test]
@@ -319,7 +327,7 @@ mod tests {
         assert_eq!(parse(text.as_bytes()).len(), 5);
         let expected =
             [([192, 0, 2, 2].into(), None), ([192, 0, 2, 3].into(), Some((1, [10, 0, 0, 2].into())))];
-        assert_eq!(last_holders(&parse_lines(text.as_bytes())), expected.into());
+        assert_eq!(last_holders(&parse_records(text.as_bytes())), expected.into());
     }
 
     #[test]
@@ -329,10 +337,11 @@ mod tests {
         for number in 0..4 {
             let mut one = moved(number);
             one.moved.time = number.to_string();
-            one.moved.why = format!("node 1 was unhealthy: check db is down: timed out: hunter{number}");
+            let sentence = format!("node 1 was unhealthy: check db is down: timed out: hunter{number}");
+            one.moved.why = Cause::of_stored(&sentence, None);
             if number % 2 == 0 {
                 // As 0.3.0 writes it, and then a torn line.
-                let line = serde_json::to_string(&one).unwrap();
+                let line = one.moved.to_wire().unwrap();
                 append_lines(&file, 0o644, &format!("{line}\n{}", &line[..line.len() - 2])).unwrap();
                 withhold_old_output(&file).unwrap();
             } else {
@@ -342,8 +351,50 @@ mod tests {
             let public = fs::read_to_string(&file).unwrap();
             assert!(!public.contains("hunter") && parse(public.as_bytes()).len() == all.len(), "{public}");
             assert_eq!(fs::metadata(private_path(&file)).unwrap().permissions().mode() & 0o777, 0o600);
-            assert_eq!(read_records(&file).unwrap(), all);
+            let shown = |records: &[Record]| {
+                Vec::from_iter(records.iter().map(|record| record.to_json(Reader::OPERATOR)))
+            };
+            assert_eq!(shown(&read_records(&file).unwrap()), shown(&all));
         }
+    }
+
+    #[test]
+    fn lines_of_a_later_release_are_paired_and_survive_a_rewrite() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("moves.json");
+        let line = |why: &str| {
+            format!(
+                r#"{{"time":"1","address":"192.0.2.1","from":0,"to":1,"why":"{why}","reason":{{"new":"{why}"}}}}"#
+            ) + "\n"
+        };
+        fs::write(&file, line("other words")).unwrap();
+        fs::write(private_path(&file), line("hunter2 in other words")).unwrap();
+
+        shorten(&file).unwrap();
+
+        assert_eq!(fs::read_to_string(&file).unwrap(), line("other words"));
+        assert_eq!(fs::read_to_string(private_path(&file)).unwrap(), line("hunter2 in other words"));
+        let why = read(&file).unwrap().remove(0).why;
+        assert_eq!(why.describe(Reader::OPERATOR), "hunter2 in other words");
+        assert_eq!(why.withheld().describe(Reader::OPERATOR), "other words");
+    }
+
+    #[test]
+    fn a_known_reason_counts_whatever_the_sentence_says() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("moves.json");
+        let mut record = moved(1);
+        record.moved.why = Cause::of_stored("public", Some("hunter2"));
+        append(&file, std::slice::from_ref(&record)).unwrap();
+        assert!(!fs::read_to_string(&file).unwrap().contains("hunter2"));
+
+        for (path, words) in [(file.clone(), "these"), (private_path(&file), "those")] {
+            let mut line: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            line["why"] = words.into();
+            fs::write(path, line.to_string()).unwrap();
+        }
+
+        assert_eq!(read_records(&file).unwrap(), [record]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use standin_cluster::{Fence, Renumbering, Status};
+use standin_cluster::{Fence, Renumbering, Status, WITHHELD};
 
 use crate::config::ClusterFile;
 pub use crate::config::file::sources::IN_FORCE;
@@ -15,7 +15,7 @@ use crate::config::restart::FixedOptions;
 use crate::os::instance;
 use crate::os::run_files;
 use crate::runtime::jobs::files::read_json;
-use crate::runtime::private_files::{WITHHELD, private_path, write_both};
+use crate::runtime::private_files::{private_path, write_both};
 
 pub(crate) const NAME: &str = "reload.json";
 
@@ -28,6 +28,9 @@ pub struct LastReload {
     pub count: u64,
     /// Why it goes on as before, a line each; none if it goes by the file.
     pub wrong: Vec<String>,
+    /// The place with which each of those lines begins. Only the daemon knows them.
+    #[serde(skip)]
+    places: Vec<Option<String>>,
     /// What counts from the next start, a line each.
     pub needs_restart: Vec<String>,
     /// `fence`, as the file had it at the start.
@@ -63,7 +66,14 @@ impl LastReload {
         });
         self.wrong.clear();
         self.needs_restart = self.needs_restart(cluster);
-        self.needs_restart.extend(self.renumbering.map(|change| change.to_string()));
+        self.needs_restart.extend(self.renumbering.map(|change| change.describe(instance::operator())));
+        self.write();
+    }
+
+    /// The daemon goes on as before because of these errors. `places` has an entry for each, or none at all.
+    pub(crate) fn failed(&mut self, errors: &[String], places: Vec<Option<String>>) {
+        self.wrong = errors.to_vec();
+        self.places = places;
         self.write();
     }
 
@@ -77,19 +87,22 @@ impl LastReload {
         // After a downgrade, the private file is out of date.
         Ok(read_json::<Self>(&private_path(&path))
             .ok()
-            .filter(|full| full.public() == public)
+            .filter(|full| full.without_errors() == public.without_errors())
             .unwrap_or(public))
     }
 
     /// The same with only the place of each error: a message may quote the file.
     fn public(&self) -> Self {
-        let stem = self.file.with_extension("");
-        let is_place = |text: &str| text.starts_with(&*stem.to_string_lossy()) && !text.contains(' ');
-        let withheld = |line: &String| match line.split_once(": ") {
-            Some((place, _)) if is_place(place) => format!("{place}: {WITHHELD}"),
+        let withheld = |index: usize| match self.places.get(index) {
+            Some(Some(place)) => format!("{place}: {WITHHELD}"),
             _ => WITHHELD.into(),
         };
-        Self { wrong: self.wrong.iter().map(withheld).collect(), ..self.clone() }
+        Self { wrong: (0..self.wrong.len()).map(withheld).collect(), ..self.clone() }
+    }
+
+    /// What the public and the private file have in common.
+    fn without_errors(&self) -> Self {
+        Self { wrong: vec![String::new(); self.wrong.len()], places: Vec::new(), ..self.clone() }
     }
 
     pub(crate) fn write(&self) {
@@ -136,6 +149,15 @@ pub(crate) fn pending_renumbering(status: &Status) -> Option<Renumbering> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_public_file_has_only_the_places_of_errors() {
+        let wrong = vec!["f:4:1: hunter2".into(), "f:5: hunter2".into()];
+        let last = LastReload { wrong, places: vec![Some("f:4:1".into())], ..LastReload::default() };
+
+        assert_eq!(last.public().wrong, [format!("f:4:1: {WITHHELD}"), WITHHELD.into()]);
+        assert_eq!(last.public().without_errors(), last.without_errors());
+    }
 
     #[test]
     fn plan_and_reload_name_the_same_restarts() {

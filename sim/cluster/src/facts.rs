@@ -478,8 +478,8 @@ impl<M: Simulated> View<'_, M> {
                 self.node(*at, *of).is_some_and(|node| node.problems.iter().any(is))
             }
             Claim::Warning(host, is) => status(host).is_some_and(|status| status.warnings.iter().any(is)),
-            Claim::Risk(host, is) => status(host).is_some_and(|status| status.typed_risks().iter().any(is)),
-            Claim::NoRisk(host) => status(host).is_some_and(|status| status.typed_risks().is_empty()),
+            Claim::Risk(host, is) => status(host).is_some_and(|status| status.risks().iter().any(is)),
+            Claim::NoRisk(host) => status(host).is_some_and(|status| status.risks().is_empty()),
             Claim::FollowsRole(host, address) => {
                 status(host).is_some_and(|it| it.address(*address).is_some_and(|one| one.follows_role))
             }

@@ -35,7 +35,7 @@ use standin_sim_engine::world::{News, Translator, World};
 
 use self::commands::{record_run, run_check, run_hook};
 use self::findings::find_holders;
-pub(super) use self::findings::{endpoint_failure, interface_problems, packet_fence_state};
+pub(super) use self::findings::{NO_UPLINK, endpoint_failure, interface_problems, packet_fence_state};
 pub(super) use self::loading::{as_written, awaits_network, has_interface, interfaces, rename_interface};
 use self::routes::sync_routes;
 pub(super) use self::stored::Files;

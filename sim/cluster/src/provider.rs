@@ -7,7 +7,7 @@ use std::net::IpAddr;
 
 use standin_base::machine::JobId;
 use standin_base::time::{Duration, Instant};
-use standin_cluster::{ClaimAction, ClaimOptions, ClaimResult, CommandEnd, Config, Done};
+use standin_cluster::{ClaimAction, ClaimOptions, ClaimResult, CommandEnd, Config, Done, Private};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
@@ -235,7 +235,7 @@ pub(super) fn call(
         provider.pending.insert((at, provider.calls.len()), (address, to));
         world.wake_model_at(at);
     }
-    (lasts, Done::Command(end, output.to_owned()))
+    (lasts, Done::Command(end, Private::new(output)))
 }
 
 /// Applies the calls that take effect by `until`.

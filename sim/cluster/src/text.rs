@@ -2,7 +2,7 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "the names of the other variants describe them")]
 
 use standin_base::machine::{Effect, Input, LinkId};
-use standin_cluster::{Done, Fact, Job, Order, Request, Response, wire_text};
+use standin_cluster::{Done, Ending, Fact, Job, Order, Reader, Request, Response, wire_text};
 use standin_leases::message::text::addresses;
 use standin_sim_engine::world::input_text::{self, Payload, placed, result, text_or_size, variant};
 
@@ -88,8 +88,10 @@ fn done(done: &Done) -> String {
         Done::Config(end) => result(&end.as_ref().map_err(|errors| errors.join("; "))),
         Done::Address(end) => result(&end.as_ref().map_err(|why| variant(why))),
         Done::Routes(failures) => result(&failures.first().map_or(Ok(()), |it| Err(&it.problem))),
-        Done::Command(end, output) if output.is_empty() => end.to_string(),
-        Done::Command(end, output) => format!("{end}: {output}"),
+        Done::Command(end, output) => match end.failure(output) {
+            Some(failure) => failure.show(Reader::OPERATOR),
+            None => format!("{}{}", Ending::Exited(0), output.after_colon(Reader::OPERATOR)),
+        },
         Done::Holders(Ok(all)) => {
             format!("other hosts answer for {}", addresses(all.iter().map(|it| it.address)))
         }

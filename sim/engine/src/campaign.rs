@@ -14,7 +14,7 @@ use siphasher::sip::SipHasher13;
 use standin_base::time::Duration;
 
 pub use self::addresses::{Addresses, Worst};
-use crate::check::{SOMETIMES, Violation};
+use crate::check::{DETERMINISM, SOMETIMES, Violation};
 use crate::explanation::Evidence;
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
@@ -128,7 +128,7 @@ impl Difference {
     /// The first run's outcome, failed for not repeating: a promise like any other.
     #[must_use]
     pub fn into_outcome(self) -> Outcome {
-        let verdict = Verdict::Broken(Violation::safety("determinism", self.what));
+        let verdict = Verdict::Broken(Violation::safety(DETERMINISM, self.what));
         Outcome { verdict, ..*self.first }
     }
 }

@@ -33,6 +33,16 @@ pub enum Kind {
     Liveness,
 }
 
+impl Kind {
+    /// Its name in reports.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Safety => "safety",
+            Self::Liveness => "liveness",
+        }
+    }
+}
+
 impl Violation {
     /// A broken safety promise.
     #[must_use]
@@ -74,13 +84,18 @@ pub(crate) const SOMETIMES: &str = "sometimes: ";
 /// people.
 pub type Promise = (&'static str, &'static str, &'static str);
 
+/// The promise that messages do not multiply.
+pub(crate) const ENDLESS_WORK: &str = "endless-work";
+/// The promise that a seed repeats.
+pub(crate) const DETERMINISM: &str = "determinism";
+
 /// What is promised of every run, whatever its protocol.
 #[doc(hidden, alias = "internal")]
 pub const OF_EVERY_RUN: &[Promise] = &[
     ("timer-spins", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
     ("bounded-queues", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
-    ("endless-work", "bounded-work", "docs/simulator/library.md, Rules for a machine"),
-    ("determinism", "determinism", "docs/simulator/library.md, Rules for a machine"),
+    (ENDLESS_WORK, "bounded-work", "docs/simulator/library.md, Rules for a machine"),
+    (DETERMINISM, "determinism", "docs/simulator/library.md, Rules for a machine"),
     ("error-notice", "error-notice", "docs/simulator/library.md, Rules for a machine"),
     ("exits", "exits", "scenarios/README.md, Header"),
     ("expect", "expect", "scenarios/README.md, Expectations"),

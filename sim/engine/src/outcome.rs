@@ -45,10 +45,7 @@ impl Verdict {
     pub fn signature(&self) -> String {
         match self {
             Self::Passed => "passed".to_owned(),
-            Self::Broken(violation) => match violation.kind {
-                Kind::Safety => format!("safety: {}", violation.checker),
-                Kind::Liveness => format!("liveness: {}", violation.checker),
-            },
+            Self::Broken(violation) => format!("{}: {}", violation.kind.name(), violation.checker),
             Self::Crash(said) => {
                 let first = said.lines().next().unwrap_or_default();
                 let is_place = |text: &&str| {
@@ -63,6 +60,11 @@ impl Verdict {
                 format!("crash: {}", String::from_iter(text))
             }
         }
+    }
+
+    /// Whether this is the promise that broke.
+    pub(crate) fn violates(&self, promise: &str) -> bool {
+        matches!(self, Self::Broken(violation) if violation.checker == promise)
     }
 
     /// Where the promise that broke is explained, if it is.

@@ -12,7 +12,7 @@ use standin_base::time::Duration;
 
 use self::aiming::Aims;
 use self::kinds::Kinds;
-use crate::check::{BoundedWork, Checker, Violation};
+use crate::check::{BoundedWork, Checker, ENDLESS_WORK, Violation};
 use crate::explanation::{Evidence, Explanation};
 use crate::kit::Kit;
 use crate::outcome::{AddressOutcome, Exit, Outcome, Verdict};
@@ -186,7 +186,7 @@ impl<K: Kit> Run<K> {
         if took < WORK_MAX.1 {
             let what =
                 format!("{inputs} inputs within {took}: messages multiply, or a timer is far too short");
-            self.fail(Violation::safety("endless-work", what));
+            self.fail(Violation::safety(ENDLESS_WORK, what));
         }
     }
 

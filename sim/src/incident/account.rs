@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-use standin_recording::events::{Event, Logged};
+use standin_recording::events::{Event, Explanation, Logged};
 use standin_recording::{printable, utc};
 
 use super::downtime::Outage;
-use super::faults::{Fault, seconds};
+use super::fault::Fault;
+use super::faults::seconds;
 use super::load::other_build;
 use super::observe::Source;
 use super::{DaemonRun, Incident};
@@ -29,18 +30,38 @@ struct Entry {
     /// None for a fault.
     host: Option<HostId>,
     kind: String,
-    /// What the `text` is about.
+    /// Empty unless `what` is about addresses.
     addresses: Vec<IpAddr>,
-    text: String,
+    what: What,
+}
+
+/// What an entry says.
+enum What {
+    Acquired,
+    Released,
+    Claimed,
+    Moved {
+        from: IpAddr,
+        to: IpAddr,
+        cause: String,
+    },
+    /// A finished line, which is never merged with another.
+    Other(String),
 }
 
 impl Entry {
-    fn words(&self) -> String {
-        printable(&self.text.replacen(
-            "{}",
-            &listed(&self.addresses),
-            usize::from(!self.addresses.is_empty()),
-        ))
+    /// Whether both say the same, apart from their addresses.
+    fn is_alike(&self, other: &Self) -> bool {
+        match (&self.what, &other.what) {
+            // Every node logs a move, and they may give it different causes.
+            (What::Moved { from, to, .. }, What::Moved { from: other_from, to: other_to, .. }) => {
+                from == other_from && to == other_to
+            }
+            (What::Acquired, What::Acquired)
+            | (What::Released, What::Released)
+            | (What::Claimed, What::Claimed) => self.host == other.host,
+            _ => false,
+        }
     }
 }
 
@@ -78,7 +99,7 @@ impl Incident<'_> {
                 "{:>9}  {}  {host:<width$}  {}",
                 time(entry.at),
                 &self.utc(entry.at)[11..],
-                entry.words()
+                self.describe_entry(entry)
             );
         }
         if entries.len() > EVENTS_MAX {
@@ -154,7 +175,7 @@ impl Incident<'_> {
         let mut outages = self.addresses.iter().flat_map(|one| &one.outages);
         let is_understated = |outage: &Outage| {
             let is_earlier = |fault: &Fault| {
-                fault.undo.is_some() && !fault.is_absence && outage.from.since(fault.at).0 >= DETECTION_MIN
+                fault.lasts() && !fault.is_absence && outage.from.since(fault.at).0 >= DETECTION_MIN
             };
             !outage.is_in_history && outage.during.is_empty() && self.cause_of(outage).is_some_and(is_earlier)
         };
@@ -224,7 +245,7 @@ impl Incident<'_> {
         let events = self
             .entries()
             .into_iter()
-            .map(|it| json!({ "at_us": it.at, "host": it.host, "kind": it.kind, "text": it.words() }));
+            .map(|it| json!({ "at_us": it.at, "host": it.host, "kind": it.kind, "text": self.describe_entry(&it) }));
         let addresses = self.addresses.iter().map(|holders| {
             let outages = &holders.outages;
             let total = |is_down: bool| outages.iter().filter(|it| it.during.is_empty() == is_down).map(Outage::length).sum::<u64>();
@@ -291,29 +312,29 @@ impl Incident<'_> {
                 host: None,
                 kind: step.verb.into(),
                 addresses: Vec::new(),
-                text: step.text(),
+                what: What::Other(step.text()),
             });
         }
         let settled = self.settled().min(self.focus());
         for run in &self.runs {
-            for (at, event) in &run.seen.events {
-                let (at, Event::Logged(line)) = (run.clock.moment(*at), event) else { continue };
-                let Some((addresses, text)) = self.in_words(line).filter(|_| at > settled) else {
-                    continue;
-                };
-                all.push(Entry { at, host: Some(run.host), kind: line.kind.clone(), addresses, text });
+            for (at, event, explanation) in run.seen.explained_events() {
+                let at = run.clock.moment(at);
+                if at > settled
+                    && let Event::Logged(line) = event
+                    && let Some(what) = self.interpret(line, explanation)
+                {
+                    let addresses =
+                        if let What::Other(_) = what { Vec::new() } else { line.addresses.clone() };
+                    all.push(Entry { at, host: Some(run.host), kind: line.kind.clone(), addresses, what });
+                }
             }
         }
         all.sort_by_key(|entry| entry.at);
         let mut merged: Vec<Entry> = Vec::new();
         for new in all {
-            // Every node logs a move.
-            let (is_move, mut recent) = (new.kind == "moved", merged.iter_mut().rev().take(64));
-            let is_alike = |known: &&mut Entry| match is_move {
-                true => known.text.split(':').next() == new.text.split(':').next(),
-                false => known.text == new.text && known.host == new.host,
-            };
-            match recent.find(is_alike).filter(|known| {
+            let is_move = matches!(new.what, What::Moved { .. });
+            let mut recent = merged.iter_mut().rev().take(64);
+            match recent.find(|known| known.is_alike(&new)).filter(|known| {
                 !new.addresses.is_empty()
                     && new.at.since(known.at).0 <= TOGETHER * if is_move { 20 } else { 1 }
             }) {
@@ -325,18 +346,34 @@ impl Incident<'_> {
         merged
     }
 
-    /// A log event that matters, with `{}` for its addresses.
-    fn in_words(&self, line: &Logged) -> Option<(Vec<IpAddr>, String)> {
-        let host = |node: &IpAddr| {
-            self.host_of(*node).map_or_else(|| node.to_string(), |host| self.name(host).into())
-        };
+    fn describe_entry(&self, entry: &Entry) -> String {
+        let addresses = listed(&entry.addresses);
+        printable(&match &entry.what {
+            What::Acquired => format!("acquires {addresses}"),
+            What::Released => format!("releases {addresses}"),
+            What::Claimed => format!("has claimed {addresses} at the provider"),
+            What::Moved { from, to, cause } => {
+                let from = self.name_at(*from);
+                let to = self.name_at(*to);
+                format!("records that {addresses} moved from {from} to {to}: {}", self.with_names(cause))
+            }
+            What::Other(text) => text.clone(),
+        })
+    }
+
+    fn name_at(&self, node: IpAddr) -> String {
+        self.host_of(node).map_or_else(|| node.to_string(), |host| self.name(host).into())
+    }
+
+    /// What a log event says, if it matters.
+    fn interpret(&self, line: &Logged, explanation: Option<&Explanation>) -> Option<What> {
+        let host = |node: &IpAddr| self.name_at(*node);
         let text = match (&line.kind[..], &line.nodes[..]) {
-            ("taken", _) => "acquires {}".into(),
-            ("released", _) => "releases {}".into(),
-            ("claimed", _) => "has claimed {} at the provider".into(),
-            ("moved", [from, to]) => {
-                let why = self.with_names(line.subject.split(": last heard").next().unwrap_or_default());
-                format!("records that {{}} moved from {} to {}: {why}", host(from), host(to))
+            ("taken", _) => return Some(What::Acquired),
+            ("released", _) => return Some(What::Released),
+            ("claimed", _) => return Some(What::Claimed),
+            ("moved", &[from, to]) => {
+                return Some(What::Moved { from, to, cause: line.describe_cause(explanation) });
             }
             ("listening", _) => "starts".into(),
             ("node-dead", [at]) => format!("counts {} as lost", host(at)),
@@ -353,9 +390,10 @@ impl Incident<'_> {
             ("reloaded", _) => "reloads its configuration".into(),
             ("check-up" | "address-check-down", _) => line.text.clone(),
             ("holder-unknown", _) => return None,
-            _ => return line.is_warning.then(|| (Vec::new(), self.with_names(&line.text))),
+            _ if line.is_warning => self.with_names(&line.text),
+            _ => return None,
         };
-        Some((line.addresses.clone(), text))
+        Some(What::Other(text))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The faults that explain a recording, in a scenario's words. They are inferred from what the nodes have seen.
+//! The faults that explain a recording. They are inferred from what the nodes have seen.
 
 use std::collections::BTreeSet;
 
@@ -6,6 +6,7 @@ use standin_cluster::Request;
 use standin_core::text::parse_duration;
 use standin_recording::events::{Event, Outline};
 
+use super::fault::{Cable, Fault, Kind, Statement};
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::world::ids::HostId;
@@ -23,59 +24,13 @@ const RECONNECT_DELAY: u64 = 5_000_000;
 /// Pairs of a sender and a receiver.
 type Links = BTreeSet<(HostId, HostId)>;
 
-/// A fault, or an operator's action.
-#[derive(Clone, Debug)]
-pub(super) struct Fault {
-    pub(super) at: Moment,
-    /// When it was undone; none if it never was, or is over at once.
-    pub(super) until: Option<Moment>,
-    pub(super) hosts: Vec<HostId>,
-    pub(super) step: String,
-    /// The step that undoes it, if it lasts.
-    pub(super) undo: Option<String>,
-    pub(super) cable: Cable,
-    /// It has ended because its check is no longer configured.
-    pub(super) is_check_removed: bool,
-    /// No daemon runs on its host meanwhile.
-    pub(super) is_absence: bool,
-}
-
-/// A fault's part in the loss of a cable that carries both heartbeats and clients. A scenario needs a step for each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cable {
-    Unrelated,
-    /// The host's only cable is pulled.
-    Only,
-    /// Heartbeats are lost for that reason.
-    Consequence,
-}
-
-impl Fault {
-    fn on(host: HostId, at: u64, step: String) -> Self {
-        Self {
-            at: Moment(at),
-            until: None,
-            hosts: vec![host],
-            step,
-            undo: None,
-            cable: Cable::Unrelated,
-            is_check_removed: false,
-            is_absence: false,
-        }
-    }
-
-    fn undone_by(self, undo: String, until: Option<u64>) -> Self {
-        Self { undo: Some(undo), until: until.map(Moment), ..self }
-    }
-}
-
 /// All of them, in the order of time.
 pub(super) fn infer(incident: &Incident<'_>) -> Vec<Fault> {
     let gap_max = incident.runs.iter().map(|run| run.seen.gap_max).max().unwrap_or(0);
     let mut faults: Vec<_> =
         incident.all_hosts().flat_map(|host| absences(incident, host, gap_max)).collect();
     // Hosts rarely lose power in the same instant: that is a partition, seen from one side.
-    let is_off = |fault: &Fault| fault.step.starts_with("power-off") && fault.at.0 > gap_max;
+    let is_off = |fault: &Fault| fault.kind == Kind::PowerOff && fault.at.0 > gap_max;
     let times: Vec<_> = faults.iter().filter(|fault| is_off(fault)).map(|fault| fault.at.0).collect();
     faults.retain(|fault| {
         !is_off(fault) || times.iter().filter(|at| at.abs_diff(fault.at.0) <= gap_max).count() == 1
@@ -86,8 +41,7 @@ pub(super) fn infer(incident: &Incident<'_>) -> Vec<Fault> {
             Spans::from_iter([(run.start().0, run.end().0)]).without(&run.spans(&run.seen.active)),
         );
         faults.extend(stalls.longer_than(gap_max / 2).iter().map(|(from, to)| {
-            Fault::on(host, from + run.seen.heartbeat.min(to - from) / 4, format!("pause {host}"))
-                .undone_by(format!("resume {host}"), Some(to))
+            Fault::on(host, from + run.seen.heartbeat.min(to - from) / 4, Kind::Stall).ending_at(Some(to))
         }));
     }
     faults.extend(cuts(incident, &faults, gap_max));
@@ -100,17 +54,18 @@ pub(super) fn infer(incident: &Incident<'_>) -> Vec<Fault> {
 /// Finds the heartbeats that were lost for as long as a host had no link.
 fn attribute_to_cables(faults: &mut [Fault], gap_max: u64) {
     for pull in 0..faults.len() {
-        if !faults[pull].step.starts_with("cable-pull") {
+        if faults[pull].kind != Kind::CablePull {
             continue;
         }
         let (host, at) = (faults[pull].hosts[0], faults[pull].at.0);
         let end = faults[pull].until.unwrap_or(Moment::NEVER).0.saturating_add(RECONNECT_DELAY);
-        let (left, right) = (format!("partition private {host} |"), format!("| {host}"));
         let mut cable = Cable::Unrelated;
         for cut in &mut *faults {
-            let is_of_host = cut.step.starts_with("cut ") && cut.hosts.contains(&host)
-                || cut.step.starts_with(&left)
-                || cut.step.ends_with(&right);
+            let is_of_host = if let Kind::Partition(sides) = &cut.kind {
+                sides.iter().any(|side| *side == [host])
+            } else {
+                matches!(cut.kind, Kind::Cut { .. }) && cut.hosts.contains(&host)
+            };
             if is_of_host
                 && cut.at.0.abs_diff(at) <= LINK_DELAY + gap_max
                 && cut.until.unwrap_or(Moment::NEVER).0 <= end
@@ -156,38 +111,32 @@ fn absences(incident: &Incident<'_>, host: HostId, gap_max: u64) -> Vec<Fault> {
         });
         let has_stopped = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "node-stopped" && it.nodes == [node]);
         let has_died = |event: &Event| matches!(event, Event::Logged(it) if it.kind == "daemon-died" && it.nodes == [node]);
-        let (at, verb, undo) = if last.is_some_and(|run| run.part.crashed)
+        let (at, kind) = if last.is_some_and(|run| run.part.crashed)
             || is_reported(from.saturating_sub(gap_max), from + gap_max, &has_died)
         {
-            (from, "crash", "start")
+            (from, Kind::Crash)
         } else if listening.and(&Spans::from_iter([(from, to)])).longer_than(gap_max).iter().next().is_none()
         {
             continue;
         } else if told.is_some() || is_reported(from, to, &has_stopped) {
-            (told.unwrap_or(from), "stop", "start")
+            (told.unwrap_or(from), Kind::Stop)
         } else if from > 0
             && is_reported(from.saturating_sub(gap_max / 4), from + gap_max, &|event| {
                 matches!(event, Event::Closed)
             })
         {
-            (from, "crash", "start")
+            (from, Kind::Crash)
         } else {
-            (from, "power-off", "power-on")
+            (from, Kind::PowerOff)
         };
-        let fault = Fault::on(host, at, format!("{verb} {host}"));
-        faults.push(Fault {
-            is_absence: true,
-            ..fault.undone_by(format!("{undo} {host}"), (to < incident.end.0).then_some(to))
-        });
+        let fault = Fault::on(host, at, kind).ending_at((to < incident.end.0).then_some(to));
+        faults.push(Fault { is_absence: true, ..fault });
     }
     faults.extend(
         incident
             .runs_of(host)
             .filter(|run| run.part.crashed && run.seen.until == run.part.last && run.end() == incident.end)
-            .map(|run| {
-                let fault = Fault::on(host, run.end().0, format!("crash {host}"));
-                fault.undone_by(format!("start {host}"), None)
-            }),
+            .map(|run| Fault::on(host, run.end().0, Kind::Crash)),
     );
     faults
 }
@@ -251,9 +200,9 @@ fn contact(incident: &Incident<'_>, one: HostId, other: HostId, after: u64) -> u
 
 /// One partition if the links are all those between two groups of hosts, else a cut for each pair.
 fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
-    let new = |hosts: Vec<HostId>, [verb, undo]: [&str; 2], ways: String| {
-        let fault = Fault::on(hosts[0], at, format!("{verb} private {ways}"));
-        Fault { hosts, ..fault.undone_by(format!("{undo} private {ways}"), until) }
+    let new = |hosts: Vec<HostId>, kind: Kind| {
+        let fault = Fault::on(hosts[0], at, kind).ending_at(until);
+        Fault { hosts, ..fault }
     };
     let neighbours =
         |host: HostId| links.iter().filter(|link| link.0 == host).map(|link| link.1).collect::<Vec<_>>();
@@ -262,93 +211,85 @@ fn cut_faults(at: u64, until: Option<u64>, links: &Links) -> Vec<Fault> {
     let across =
         sides[0].iter().flat_map(|one| sides[1].iter().flat_map(|other| [(*one, *other), (*other, *one)]));
     if links.len() > 2 && across.collect::<BTreeSet<_>>() == *links {
-        let [one, other] =
-            sides.each_ref().map(|side| side.iter().map(HostId::to_string).collect::<Vec<_>>().join(" "));
-        return vec![new(sides.concat(), ["partition", "rejoin"], format!("{one} | {other}"))];
+        return vec![new(sides.concat(), Kind::Partition(sides))];
     }
-    let each = links.iter().filter_map(|&(from, to)| match links.contains(&(to, from)) {
-        true => (from < to).then_some((from, to, "<->")),
-        false => Some((from, to, "->")),
-    });
-    each.map(|(from, to, arrow)| new(vec![from, to], ["cut", "mend"], format!("{from} {arrow} {to}")))
-        .collect()
+
+    let mut cuts = Vec::new();
+    for &(from, to) in links {
+        let is_mutual = links.contains(&(to, from));
+        if !is_mutual || from < to {
+            cuts.push(new(vec![from, to], Kind::Cut { from, to, is_mutual }));
+        }
+    }
+    cuts
 }
 
 /// Adds what has happened to a host's checks and interfaces, and what operators have asked for there.
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about a fault")]
 fn on_host(incident: &Incident<'_>, run: &DaemonRun<'_>, faults: &mut Vec<Fault>) {
     let (host, mut configs) = (run.host, run.seen.configs.iter().peekable());
-    for (local, event) in &run.seen.events {
-        let at = run.clock.moment(*local).0;
-        let config = run.seen.config_at(*local);
-        while let Some((since, config)) = configs.next_if(|(since, _)| since <= local) {
+    for (local, event, explanation) in run.seen.explained_events() {
+        let at = run.clock.moment(local).0;
+        let config = run.seen.config_at(local);
+        while let Some((since, config)) = configs.next_if(|(since, _)| *since <= local) {
             end_removed_checks(host, run.clock.moment(*since), config, faults);
         }
-        let (at, step, undo) = match event {
-            Event::WasDown(check) => {
-                (0, format!("check-fail {host} {check}"), format!("check-fine {host} {check}"))
-            }
+        let (at, kind) = match event {
+            Event::WasDown(check) => (0, Kind::CheckDown { check: check.clone(), hangs: false }),
             Event::Logged(line) if matches!(&line.kind[..], "check-down" | "address-check-down") => {
-                let check = &line.subject;
-                let hangs = line.text.split_once(": ").is_some_and(|(_, why)| why.starts_with("timed out"));
-                let run_time = if hangs { timeout(config, check).unwrap_or(0) } else { 0 };
-                (
-                    at.saturating_sub(detection_time(config, check, false, run_time)).max(run.start().0),
-                    format!("check-{} {host} {check}", if hangs { "hang" } else { "fail" }),
-                    format!("check-fine {host} {check}"),
-                )
+                let check = line.subject.clone();
+                let hangs = line.has_timed_out(explanation);
+                let run_time = if hangs { timeout(config, &check).unwrap_or(0) } else { 0 };
+                let began = at.saturating_sub(detection_time(config, &check, false, run_time));
+                (began.max(run.start().0), Kind::CheckDown { check, hangs })
             }
-            Event::Logged(line) if line.kind == "link-down" && *local > STARTING => {
-                (at, format!("cable-pull {host} public"), format!("cable-plug {host} public"))
-            }
-            Event::Logged(line) if line.kind == "interface-unreachable" => {
-                (at, format!("uplink-down {host}"), format!("uplink-up {host}"))
-            }
+            Event::Logged(line) if line.kind == "link-down" && local > STARTING => (at, Kind::CablePull),
+            Event::Logged(line) if line.kind == "interface-unreachable" => (at, Kind::UplinkDown),
             Event::WasDrained(node) => {
                 let Some(node) = incident.host_of(*node) else { continue };
-                (0, format!("drain {node} force"), format!("undrain {node}"))
+                (0, Kind::Drained(node))
             }
             Event::Logged(line) => {
-                let (undone, at) = match (&line.kind[..], &line.addresses[..]) {
+                let (ended, at) = match (&line.kind[..], &line.addresses[..]) {
                     ("check-up", _) => (
-                        format!("check-fine {host} {}", line.subject),
+                        Kind::CheckDown { check: line.subject.clone(), hangs: false },
                         at.saturating_sub(detection_time(config, &line.subject, true, 0)),
                     ),
-                    ("link-up", _) => (format!("cable-plug {host} public"), at),
-                    ("interface-reachable", _) => (format!("uplink-up {host}"), at),
+                    ("link-up", _) => (Kind::CablePull, at),
+                    ("interface-reachable", _) => (Kind::UplinkDown, at),
                     ("address-wrong", [address]) => {
-                        faults.push(Fault::on(host, at, format!("address-del {host} {address}")));
+                        faults.push(Fault::on(host, at, Kind::AddressVanished(*address)));
                         continue;
                     }
                     _ => continue,
                 };
-                let open = faults
-                    .iter_mut()
-                    .filter(|fault| fault.until.is_none() && fault.undo.as_ref() == Some(&undone));
-                open.for_each(|fault| fault.until = Some(Moment(at).max(fault.at)));
+                for fault in faults.iter_mut().filter(|fault| fault.is_open(host, &ended)) {
+                    fault.until = Some(Moment(at).max(fault.at));
+                }
                 continue;
             }
             Event::Request { json, node } => {
                 let Ok(request) = serde_json::from_str(json) else { continue };
                 let step = request_step(&request, host, node.and_then(|node| incident.host_of(node)));
-                faults.extend(step.map(|step| Fault::on(host, at, step)));
+                faults.extend(step.map(|step| Fault::on(host, at, Kind::Request(step))));
                 continue;
             }
             _ => continue,
         };
-        if !faults.iter().any(|fault| fault.undo.as_ref() == Some(&undo) && fault.until.is_none()) {
-            faults.push(Fault::on(host, at, step).undone_by(undo, None));
+        if !faults.iter().any(|fault| fault.is_open(host, &kind)) {
+            faults.push(Fault::on(host, at, kind));
         }
     }
 }
 
 /// Ends the failures of the checks that a host's new configuration lacks.
 fn end_removed_checks(host: HostId, at: Moment, config: &Outline, faults: &mut [Fault]) {
-    let undo = format!("check-fine {host} ");
-    for fault in faults.iter_mut().filter(|fault| fault.until.is_none()) {
-        let name = fault.undo.as_ref().and_then(|step| step.strip_prefix(&undo));
-        if name.is_some_and(|name| config.checks.iter().all(|check| check.name != name)) {
-            (fault.until, fault.is_check_removed) = (Some(at.max(fault.at)), true);
+    for fault in faults.iter_mut().filter(|fault| fault.until.is_none() && fault.hosts == [host]) {
+        if let Kind::CheckDown { check, .. } = &fault.kind
+            && config.checks.iter().all(|configured| configured.name != *check)
+        {
+            fault.until = Some(at.max(fault.at));
+            fault.is_check_removed = true;
         }
     }
 }
@@ -373,30 +314,31 @@ fn timeout(config: &Outline, name: &str) -> Option<u64> {
 
 /// A request to `host` that names `node`.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other requests move no address")]
-fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option<String> {
+fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option<Statement> {
     let limit = |seconds: &Option<u32>| seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
     let forced = |force: &bool| if *force { " force" } else { "" };
-    Some(match request {
+    let (verb, arguments) = match request {
         Request::Drain { seconds, force, .. } => {
-            format!("drain {}{}{} on {host}", node?, limit(seconds), forced(force))
+            ("drain", format!("{}{}{} on {host}", node?, limit(seconds), forced(force)))
         }
         Request::DrainPersistently { seconds, force, .. } => {
-            format!("drain-persistently {}{}{} on {host}", node?, limit(seconds), forced(force))
+            ("drain-persistently", format!("{}{}{} on {host}", node?, limit(seconds), forced(force)))
         }
-        Request::Undrain { .. } => format!("undrain {} on {host}", node?),
-        Request::Move { address, .. } => format!("move {address} {} on {host}", node?),
+        Request::Undrain { .. } => ("undrain", format!("{} on {host}", node?)),
+        Request::Move { address, .. } => ("move", format!("{address} {} on {host}", node?)),
         Request::Pin { addresses, .. } | Request::Unpin { addresses, .. } if !addresses.is_empty() => {
-            let (verb, node) = (if matches!(request, Request::Pin { .. }) { "pin" } else { "unpin" }, node?);
+            let verb = if matches!(request, Request::Pin { .. }) { "pin" } else { "unpin" };
             let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(",");
-            format!("{verb} {addresses} {node} on {host}")
+            (verb, format!("{addresses} {} on {host}", node?))
         }
-        Request::Pause { seconds } => format!("pause-moves {host}{}", limit(seconds)),
-        Request::Resume => format!("resume-moves {host}"),
+        Request::Pause { seconds } => ("pause-moves", format!("{host}{}", limit(seconds))),
+        Request::Resume => ("resume-moves", host.to_string()),
         Request::ForceQuorum { dry_run: false, no_probe } => {
-            format!("force-quorum {host}{}", if *no_probe { " no-probe" } else { "" })
+            ("force-quorum", format!("{host}{}", if *no_probe { " no-probe" } else { "" }))
         }
         _ => return None,
-    })
+    };
+    Some(Statement { verb, arguments })
 }
 
 #[cfg(test)]
@@ -407,7 +349,7 @@ mod tests {
     fn links_are_named_as_a_partition_where_they_are_one() {
         let steps = |links: &[(u32, u32)]| {
             let links = links.iter().map(|(from, to)| (HostId(*from), HostId(*to))).collect();
-            cut_faults(0, None, &links).into_iter().map(|fault| fault.step).collect::<Vec<_>>()
+            cut_faults(0, None, &links).iter().map(|fault| fault.step().to_string()).collect::<Vec<_>>()
         };
         assert_eq!(steps(&[(0, 1), (1, 0), (1, 2), (2, 1)]), ["partition private n0 n2 | n1"]);
         assert_eq!(steps(&[(0, 1), (1, 0), (2, 1)]), ["cut private n0 <-> n1", "cut private n2 -> n1"]);

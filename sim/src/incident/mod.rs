@@ -8,13 +8,14 @@
 //! | `align` | one timeline for all clocks, from the messages between them |
 //! | `timeline`, `spans` | the hosts' states and the addresses' holders on it |
 //! | `downtime` | the outages, dated by the daemons' move history |
-//! | `faults`, `words` | the faults that explain it, and what to call them |
+//! | `fault`, `faults`, `words` | what a fault is, which ones explain the incident, and what to call them |
 //! | `account`, `trace`, `page`, `scenario` | what is printed and written |
 
 pub(crate) mod account;
 mod align;
 pub(crate) mod command;
 mod downtime;
+mod fault;
 mod faults;
 pub(crate) mod load;
 mod observe;
@@ -33,7 +34,7 @@ use standin_core::time::Duration;
 
 use self::align::{Clock, Message};
 use self::downtime::Outage;
-use self::faults::{Cable, Fault};
+use self::fault::{Cable, Fault, Kind};
 use self::load::Loaded;
 use self::observe::Observed;
 use self::play::{Played, Stop};
@@ -178,14 +179,13 @@ impl<'a> Incident<'a> {
 
     /// The fault that best explains an outage: one that was not over, of the previous holder, and the latest.
     fn cause_of(&self, outage: &Outage) -> Option<&Fault> {
-        let end = |fault: &Fault| {
-            fault.until.unwrap_or_else(|| if fault.undo.is_some() { self.end } else { fault.at })
-        };
+        let end =
+            |fault: &Fault| fault.until.unwrap_or_else(|| if fault.lasts() { self.end } else { fault.at });
         let latest = outage.to.min(outage.released + AFTERMATH);
         let near = self.reported_faults().filter(|it| it.at <= latest && outage.from <= end(it) + AFTERMATH);
         // A check that keeps failing on another host takes no address from its holder.
         let is_unrelated = |it: &Fault| {
-            it.step.starts_with("check-")
+            matches!(it.kind, Kind::CheckDown { .. })
                 && end(it) >= outage.to
                 && outage.before.is_some_and(|host| !it.hosts.contains(&host))
         };

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use standin_cluster::Config;
 use standin_core::machine::Datagram;
 use standin_recording::decisions;
-use standin_recording::events::{Event, Move, Observer, Outline, Reader};
+use standin_recording::events::{Event, Explanation, Move, Observer, Outline, Reader};
 use standin_recording::file::Part;
 use standin_recording::player::Player;
 use standin_recording::record::{Record, records};
@@ -147,6 +147,14 @@ impl Observed<'_> {
         hindered.fold(on_host.and(&self.leased), |served, hindered| served.without(hindered))
     }
 
+    /// Each of `events` with its time, and with the explanation that follows it.
+    pub(super) fn explained_events(&self) -> impl Iterator<Item = (u64, &Event, Option<&Explanation>)> {
+        self.events.iter().enumerate().map(|(place, (at, event))| match self.events.get(place + 1) {
+            Some((_, Event::Explained(explanation))) => (*at, event, Some(explanation)),
+            _ => (*at, event, None),
+        })
+    }
+
     /// The configuration that was active at a time.
     pub(super) fn config_at(&self, time: u64) -> &Outline {
         &self.configs.iter().rfind(|(at, _)| *at <= time).unwrap_or(&self.configs[0]).1
@@ -213,7 +221,8 @@ impl Observed<'_> {
             | Event::Stop
             | Event::Closed
             | Event::WasDrained(_)
-            | Event::WasDown(_) => {
+            | Event::WasDown(_)
+            | Event::Explained(_) => {
                 self.events.push((at, event));
             }
         }

@@ -167,7 +167,7 @@ impl Incident<'_> {
         let span = |fault: &super::Fault| FaultSpan {
             at: fault.at,
             until: fault.until,
-            lasts: fault.undo.is_some(),
+            lasts: fault.lasts(),
             text: self.beginning(fault).text(),
             hosts: fault.hosts.clone(),
         };

@@ -7,6 +7,7 @@ use standin_recording::events::SCENARIO_ADDRESSES_MAX as ADDRESSES_MAX;
 use standin_recording::printable;
 use standin_sim_cluster::ClusterKit;
 
+use super::fault::Kind;
 use super::{DaemonRun, Incident, timeline};
 use crate::kit::Kit as _;
 use crate::outcome::Verdict;
@@ -87,22 +88,24 @@ impl Incident<'_> {
         // A time, a step, and the lines that follow it.
         let mut steps: Vec<(u64, String, String)> = Vec::new();
         for fault in self.faults.iter().filter(|fault| {
-            fault.at >= start || fault.undo.is_some() && fault.until.is_none_or(|until| until > start)
+            fault.at >= start || (fault.lasts() && fault.until.is_none_or(|until| until > start))
         }) {
             let at =
                 if fault.at < start || fault.at == Moment::START { FAULTS_AT } else { shifted(fault.at) };
             steps.push((
                 at,
-                format!("# {}\nat {} {}", line(&self.beginning(fault).text()), time(at), line(&fault.step)),
+                format!(
+                    "# {}\nat {} {}",
+                    line(&self.beginning(fault).text()),
+                    time(at),
+                    line(&fault.step().to_string())
+                ),
                 String::new(),
             ));
-            let undone = fault
-                .until
-                .zip(fault.undo.as_ref())
-                .map(|(until, undo)| (shifted(until).max(at + 1_000), undo));
-            steps.extend(
-                undone.map(|(at, undo)| (at, format!("at {} {}", time(at), line(undo)), String::new())),
-            );
+            if let Some((until, undo)) = fault.undoing() {
+                let until = shifted(until).max(at + 1_000);
+                steps.push((until, format!("at {} {}", time(until), line(&undo.to_string())), String::new()));
+            }
         }
         let held: Vec<_> = addresses().filter_map(|one| Some((one.address, one.at(start)?))).collect();
         for (address, host) in held.iter().filter(|_| with_moves) {
@@ -149,12 +152,13 @@ impl Incident<'_> {
         );
         let (mut settings, mut left_out) = self.settings_at(start)?;
         // An inferred fault hits one link, but stands for the loss of all.
-        for (setting, verbs, words) in [
-            ("second-path", &["cut ", "partition "][..], "the second heartbeat path"),
-            ("interfaces", &["cable-pull "][..], "spare interfaces"),
+        let kinds = || self.faults.iter().map(|fault| &fault.kind);
+        let has_cut = kinds().any(|kind| matches!(kind, Kind::Cut { .. } | Kind::Partition(_)));
+        let has_pulled_cable = kinds().any(|kind| *kind == Kind::CablePull);
+        for (setting, has_failed, words) in [
+            ("second-path", has_cut, "the second heartbeat path"),
+            ("interfaces", has_pulled_cable, "spare interfaces"),
         ] {
-            let has_failed =
-                self.faults.iter().any(|fault| verbs.iter().any(|verb| fault.step.starts_with(verb)));
             if has_failed && let Some(index) = settings.iter().position(|(name, _)| *name == setting) {
                 settings.remove(index);
                 left_out.push(words);

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use super::downtime::{self, Outage};
+use super::fault::Kind;
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::kit::ColumnMeaning;
@@ -140,8 +141,7 @@ pub(super) fn states(incident: &Incident<'_>) -> Vec<Vec<(Moment, char)>> {
         let own =
             |of: &dyn Fn(&DaemonRun<'_>) -> Spans| incident.runs_of(host).flat_map(of).collect::<Spans>();
         let absent = incident.faults.iter().filter(|fault| fault.hosts == [host] && fault.is_absence);
-        let (ended, silent): (Vec<_>, Vec<_>) =
-            absent.partition(|fault| !fault.step.starts_with("power-off"));
+        let (ended, silent): (Vec<_>, Vec<_>) = absent.partition(|fault| fault.kind != Kind::PowerOff);
         let during = |faults: Vec<&super::Fault>| {
             faults.iter().map(|it| (it.at.0, it.until.unwrap_or(Moment::NEVER).0)).collect()
         };

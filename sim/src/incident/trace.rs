@@ -22,11 +22,8 @@ impl Incident<'_> {
     pub(crate) fn trace(&self, inputs_from: Moment) -> Vec<Line> {
         let mut lines = Vec::new();
         for fault in &self.faults {
-            for (at, step) in
-                [(fault.at, &fault.step)].into_iter().chain(fault.until.zip(fault.undo.as_ref()))
-            {
-                let (verb, rest) = step.split_once(' ').unwrap_or((step, ""));
-                lines.push((at, None, verb, printable(rest)));
+            for (at, step) in [(fault.at, fault.step())].into_iter().chain(fault.undoing()) {
+                lines.push((at, None, step.verb, printable(&step.arguments)));
             }
         }
         for run in &self.runs {

@@ -6,21 +6,21 @@ use standin_leases::message::Message;
 use standin_recording::printable;
 
 use super::Incident;
-use super::faults::{Cable, Fault};
+use super::fault::{Cable, Fault, Kind, Statement};
 use crate::rehearsal::timeline::step_in_words;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// The beginning or the end of a fault.
-pub(super) struct Step<'a> {
+pub(super) struct Step {
     pub(super) at: Moment,
     /// In the language of scenarios.
-    pub(super) verb: &'a str,
+    pub(super) verb: &'static str,
     pub(super) what: String,
     pub(super) hosts: String,
 }
 
-impl Step<'_> {
+impl Step {
     /// `cable pulled: web1`
     pub(super) fn text(&self) -> String {
         format!("{}: {}", self.what, self.hosts)
@@ -36,7 +36,7 @@ impl Incident<'_> {
         hosts.iter().map(|host| self.name(*host)).collect::<Vec<_>>().join(", ")
     }
 
-    /// A line of a log, with the name of each node instead of its address.
+    /// A line of a log, with the name of each node instead of its address. It knows addresses, and no wording.
     pub(super) fn with_names(&self, text: &str) -> String {
         let name_of = |address: &str| Some(self.name(self.host_of(address.parse().ok()?)?));
         let mut named = String::new();
@@ -62,30 +62,41 @@ impl Incident<'_> {
         names
     }
 
-    pub(super) fn beginning<'f>(&self, fault: &'f Fault) -> Step<'f> {
-        self.step(fault, fault.at, &fault.step)
+    pub(super) fn beginning(&self, fault: &Fault) -> Step {
+        let mut step = self.step(fault, fault.at, &fault.step());
+        // A recording shows less than a rehearsal knows.
+        if fault.kind == Kind::PowerOff {
+            step.what = "power lost or cut off".into();
+        } else if fault.kind == Kind::Crash {
+            step.what = "daemon killed or crashed".into();
+        }
+        step
+    }
+
+    fn ending(&self, fault: &Fault) -> Option<Step> {
+        let (at, undo) = fault.undoing()?;
+        let mut step = self.step(fault, at, &undo);
+        if fault.kind == Kind::PowerOff {
+            step.what = "heard again".into();
+        } else if matches!(fault.kind, Kind::Crash | Kind::Stop) {
+            step.what = "daemon started".into();
+        } else if let Kind::CheckDown { check, .. } = &fault.kind
+            && fault.is_check_removed
+        {
+            step.what = format!("check {} removed", printable(check));
+        }
+        Some(step)
     }
 
     /// The beginning of a fault, and its end if that was recorded.
-    pub(super) fn steps<'f>(&self, fault: &'f Fault) -> Vec<Step<'f>> {
-        let end = fault.until.zip(fault.undo.as_ref()).map(|(at, undo)| self.step(fault, at, undo));
-        [self.beginning(fault)].into_iter().chain(end).collect()
+    pub(super) fn steps(&self, fault: &Fault) -> Vec<Step> {
+        [self.beginning(fault)].into_iter().chain(self.ending(fault)).collect()
     }
 
-    fn step<'f>(&self, fault: &Fault, at: Moment, step: &'f str) -> Step<'f> {
+    fn step(&self, fault: &Fault, at: Moment, statement: &Statement) -> Step {
         let names: Vec<_> = self.hosts.iter().map(|host| host.name.clone()).collect();
-        let (what, hosts) = step_in_words(&names, fault.cable == Cable::Only, step);
-        let words: Vec<_> = step.split(' ').collect();
-        // A recording shows less than a rehearsal knows.
-        let what = match words[..] {
-            ["power-off", _] => "power lost or cut off".into(),
-            ["power-on", _] => "heard again".into(),
-            ["crash", _] => "daemon killed or crashed".into(),
-            ["start", _] => "daemon started".into(),
-            ["check-fine", _, check] if fault.is_check_removed => format!("check {check} removed"),
-            _ => what,
-        };
-        Step { at, verb: words[0], what: printable(&what), hosts: printable(&hosts) }
+        let (what, hosts) = step_in_words(&names, fault.cable == Cable::Only, &statement.to_string());
+        Step { at, verb: statement.verb, what: printable(&what), hosts: printable(&hosts) }
     }
 }
 

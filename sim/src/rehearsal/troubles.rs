@@ -56,8 +56,11 @@ pub(crate) const SPLIT: &str = "the nodes' network splits";
 pub const DEAD_PORT: &str = "a switch port dies but keeps its carrier";
 pub(crate) const BOTH_PATHS: &str = "both heartbeat paths fail";
 pub(crate) const NO_CONTACT: &str = "heartbeats and beacons both fail";
+pub(crate) const TWO_HOSTS: &str = "two hosts fail together";
 const KILLED: &str = "a daemon is killed";
 const NETWORK: &str = "a host loses its network";
+
+const ITS_SERVICE_STOPS: &str = ": its service stops";
 
 /// What steps call a service that has no check.
 pub(super) const UNCHECKED: &str = "without-a-check";
@@ -99,6 +102,8 @@ pub(crate) struct Claims {
 /// What may happen to a host, which steps call `n#`.
 struct OfOne {
     kind: Kind,
+    /// What follows the host's name in a report.
+    on_host: &'static str,
     service: Option<Service>,
     does: String,
     undo: String,
@@ -112,17 +117,21 @@ struct OfOne {
 }
 
 fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
-    let of_any = |name, does: &str, undo: &str, soon| {
+    let of_any = |name, on_host, does: &str, undo: &str, soon| {
         let (does, undo, in_pairs) =
             (does.to_owned(), undo.to_owned(), matches!(name, POWER | NETWORK | SERVICE));
-        OfOne { kind: single(name), service: None, does, undo, soon, to_witnesses: true, in_pairs, times }
+        let kind = single(name);
+        OfOne { kind, on_host, service: None, does, undo, soon, to_witnesses: true, in_pairs, times }
     };
-    let of_servers =
-        |name, does: &str, undo: &str| OfOne { to_witnesses: false, ..of_any(name, does, undo, None) };
+    let of_servers = |name, on_host, does: &str, undo: &str| OfOne {
+        to_witnesses: false,
+        ..of_any(name, on_host, does, undo, None)
+    };
     let services = if monitor {
         // The time to notice is added afterwards, so it fails just before a run.
         let at = times.monitor_every.map_or(times.at, |every| times.at.next_multiple_of(every) - 4);
-        let fault = of_servers(SERVICE, "script-fail n# monitor 1", "script-fine n# monitor");
+        let fault =
+            of_servers(SERVICE, ITS_SERVICE_STOPS, "script-fail n# monitor 1", "script-fine n# monitor");
         vec![OfOne { times: Times { at, ..times }, ..fault }]
     } else {
         let fails = |(place, service): (usize, &Service)| {
@@ -133,13 +142,14 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
             let verbs = [if kind.name == HANG { "hang" } else { "stop" }, "start"];
             let [fail, start] =
                 verbs.map(|verb| format!("service-{verb} n# {}", check.as_deref().unwrap_or(UNCHECKED)));
+            let on_host = if kind.name == HANG { ": its service hangs" } else { ITS_SERVICE_STOPS };
             let in_pairs = place == 0 && kind.single;
             OfOne {
                 kind: *kind,
                 service: Some(service.clone()),
                 in_pairs,
                 times,
-                ..of_servers(kind.name, &fail, &start)
+                ..of_servers(kind.name, on_host, &fail, &start)
             }
         };
         profile.services.iter().enumerate().map(fails).collect()
@@ -148,22 +158,37 @@ fn faults_of_one(profile: &Profile, times: Times, monitor: bool) -> Vec<OfOne> {
         true => format!("cable-{verb} n# public"),
         false => format!("cable-{verb} n# private;cable-{verb} n# public"),
     });
-    let mut all =
-        vec![of_any(POWER, "power-off n#", "power-on n#", None), of_any(NETWORK, &pull, &plug, None)];
+    let mut all = vec![
+        of_any(POWER, " loses power", "power-off n#", "power-on n#", None),
+        of_any(NETWORK, " loses its network", &pull, &plug, None),
+    ];
     all.extend(services);
     all.extend([
-        of_servers(CABLE, "cable-pull n# public", "cable-plug n# public"),
-        of_any(KILLED, "crash n#", "start n#", Some(1)),
-        of_any("a daemon hangs", "hang n#", "restart n#", Some(10)),
-        of_any("a daemon is restarted", &format!("{} n#", profile.restart), "look", Some(2)),
+        of_servers(
+            CABLE,
+            ": its cable to the clients is pulled",
+            "cable-pull n# public",
+            "cable-plug n# public",
+        ),
+        of_any(KILLED, ": its daemon is killed", "crash n#", "start n#", Some(1)),
+        of_any("a daemon hangs", ": its daemon hangs", "hang n#", "restart n#", Some(10)),
+        of_any(
+            "a daemon is restarted",
+            ": its daemon is restarted",
+            &format!("{} n#", profile.restart),
+            "look",
+            Some(2),
+        ),
         of_servers(
             "a kernel refuses addresses",
+            ": its kernel refuses addresses",
             "addresses-refuse n#;network-restart n# public 10ms",
             "addresses-accept n#",
         ),
     ]);
     if profile.beacons.is_some() {
-        let mut fault = of_servers(DEAD_PORT, "port-dead n#", "port-fine n#");
+        let on_host = ": its switch port dies but keeps its carrier";
+        let mut fault = of_servers(DEAD_PORT, on_host, "port-dead n#", "port-fine n#");
         if let Some(Service { check: Some(check), every, takes, .. }) = &profile.gateway {
             fault.does += &format!(";service-stop n# {check}");
             fault.undo += &format!(";service-start n# {check}");
@@ -237,7 +262,7 @@ impl OfOne {
             Some(Service { check: Some(check), .. }) => format!(" (check \"{check}\")"),
             _ => String::new(),
         };
-        format!("n{host} {}", self.kind.name.replacen("a host ", "", 1)).replacen(" a ", ": its ", 1) + &check
+        format!("n{host}{}{check}", self.on_host)
     }
 
     /// The delays, in milliseconds, with which a service fails just after it was checked.
@@ -445,7 +470,7 @@ fn provider_faults(times: Times, cluster: &Cluster, claims: &Claims) -> Vec<Trou
 
 /// Two faults soon after each other, each of which lasts.
 fn pairs(times: Times, cluster: &Cluster, of_one: &[OfOne]) -> Vec<Trouble> {
-    let kind = Kind { name: "two hosts fail together", single: false };
+    let kind = Kind { name: TWO_HOSTS, single: false };
     let of = |host| of_one.iter().filter(move |one| one.in_pairs && one.meets(cluster, host));
     let mut all = Vec::new();
     for (first, second) in two_of(&cluster.running()) {

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use standin_cluster::{
-    AddressConfig, Cluster, CommandEnd, Config, Done, Fact, GatewayProbe, Job, LinkRoutes, RouteFinding,
-    Startup, UnitState,
+    AddressConfig, Cluster, CommandEnd, Config, Done, Fact, GatewayProbe, Job, LinkRoutes, Private,
+    RouteFinding, Startup, UnitState,
 };
 use standin_core::host::{self, FileError};
 use standin_ctdb_tools::WithCtdbTools;
@@ -72,7 +72,7 @@ impl Host {
             | Job::Hook { .. }
             | Job::Claim { .. }
             | Job::StartUnit(_)
-            | Job::StopUnit { .. } => Done::Command(CommandEnd::Exited(0), String::new()),
+            | Job::StopUnit { .. } => Done::Command(CommandEnd::Exited(0), Private::default()),
             Job::QueryUnits(units) => {
                 Done::Units(units.into_iter().map(|unit| (unit, UnitState::Active(0))).collect())
             }

@@ -29,6 +29,8 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::Placed;
+use standin_base::private::Private;
+use standin_base::reader::{Reader, Suggested};
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
@@ -116,7 +118,7 @@ impl Addresses {
         &mut self,
         cx: &mut Context<'_>,
         address: IpAddr,
-        (end, output): (&CommandEnd, &str),
+        (end, output): (&CommandEnd, &Private),
         settings: &Settings,
         peers: &Peers,
     ) {
@@ -246,8 +248,9 @@ impl Addresses {
         let Some(refused) = self.claims.withheld().find(|one| group.contains(one)) else {
             return self.probe_refusal(address);
         };
-        let problem = self.claims.problem(refused)?;
-        Some(format!("could not claim {refused} ({problem}): repair that, then run `standin reload` there"))
+        let problem = self.claims.problem(refused)?.show(Reader::OPERATOR);
+        let reload = Suggested::elsewhere("reload");
+        Some(format!("could not claim {refused} ({problem}): repair that, then run {reload} there"))
     }
 }
 

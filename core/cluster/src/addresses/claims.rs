@@ -31,8 +31,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::host::Placed;
 use standin_base::machine::JobId;
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 use standin_leases::{Plant, Plants};
 
@@ -102,7 +104,7 @@ struct Penalty {
     times: u32,
     /// Until when it is withheld, if it is: for ever while it is still here.
     until: Option<Instant>,
-    problem: String,
+    problem: Failure,
     /// The provider has refused its calls, so it certainly serves nobody.
     #[cfg_attr(feature = "serde", serde(default))]
     is_refused: bool,
@@ -350,7 +352,7 @@ impl Claims {
         &mut self,
         cx: &mut Context<'_>,
         address: IpAddr,
-        (end, output): (&CommandEnd, &str),
+        (end, output): (&CommandEnd, &Private),
         may_leave: bool,
     ) {
         self.revision += 1;
@@ -363,7 +365,7 @@ impl Claims {
         let Some(Claim { progress, is_doubted, .. }) = self.held.get_mut(&address) else {
             self.releases.remove(&address);
             if let Some(failure) = failure {
-                let problem = alloc::format!("`{}` {failure}", action.name());
+                let problem = failure.of_call(action.name());
                 cx.notice(Notice::ClaimFailed { address, problem });
             }
             return;
@@ -387,7 +389,7 @@ impl Claims {
         self.unknown_verifies = self.unknown_verifies.wrapping_add(u32::from(*is_doubted));
         self.failures_changed |= was_doubted || *is_doubted;
         if result == ClaimResult::Unknown {
-            let problem = alloc::format!("`{}` {}", action.name(), failure.unwrap_or_default());
+            let problem = failure.unwrap_or_default().of_call(action.name());
             self.probes.holder_unanswered(cx.now, address, progress.unknown, problem);
         } else {
             self.probes.holder_answered(cx.now, address, started, self.options.verify_every);
@@ -580,7 +582,7 @@ impl Claims {
     }
 
     /// How the last call of an address that is here has failed, or why the address is withheld.
-    pub(crate) fn problem(&self, address: IpAddr) -> Option<&String> {
+    pub(crate) fn problem(&self, address: IpAddr) -> Option<&Failure> {
         let own = self.held.get(&address).and_then(|claim| claim.progress.problem.as_ref());
         own.or_else(|| self.penalties.get(&address).filter(|it| it.until.is_some()).map(|it| &it.problem))
     }

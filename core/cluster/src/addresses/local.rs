@@ -506,7 +506,7 @@ impl LocalAddresses {
             .map(|(name, interface)| InterfaceStatus {
                 name: name.clone(),
                 up: interface.up,
-                problem: self.problems.get(name).filter(|_| interface.up).cloned().map(String::from),
+                problem: self.problems.get(name).filter(|_| interface.up).cloned(),
             })
             .collect()
     }

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::host::Placed;
+use standin_base::reader::Reader;
 use standin_base::time::Instant;
 
 use super::Addresses;
@@ -173,6 +174,7 @@ impl Addresses {
         }
         Some(match &self.unproven.failure {
             Some(ClaimFailure { address, problem, .. }) => {
+                let problem = problem.show(Reader::OPERATOR);
                 format!("gets no answer from the provider for {address} ({problem})")
             }
             None => "is still waiting for an answer from the provider: try again".into(),

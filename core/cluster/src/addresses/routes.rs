@@ -5,10 +5,10 @@
 //! again after a time that grows fast, and not at all while the present holder fails too.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 
 use crate::api::host::{Job, RouteFailure, RouteSet};
@@ -28,7 +28,7 @@ const WITHHELD_MAX: Duration = Duration::from_secs(600);
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Failing {
     first: Instant,
-    problem: String,
+    problem: Private,
     /// How often the address has been withheld, and until when if it is now.
     times: u8,
     until: Option<Instant>,
@@ -46,7 +46,7 @@ pub(crate) struct Routes {
     installed: bool,
     retry_at: Option<Instant>,
     /// The problems that have been logged.
-    problems: BTreeSet<String>,
+    problems: BTreeSet<Private>,
     failing: BTreeMap<IpAddr, Failing>,
     /// No address is offered again before this.
     withheld_due: Option<Instant>,
@@ -80,7 +80,7 @@ impl Routes {
     /// The job has ended. Each problem is logged once while it lasts. Returns whether [`withheld`](Self::withheld) has
     /// changed.
     pub(crate) fn finished(&mut self, cx: &mut Context<'_>, failures: &[RouteFailure]) -> bool {
-        let problems: BTreeSet<String> = failures.iter().map(|one| one.problem.clone()).collect();
+        let problems: BTreeSet<Private> = failures.iter().map(|one| Private::new(&one.problem)).collect();
         for problem in problems.difference(&self.problems) {
             cx.notice(Notice::RouteFailed { problem: problem.clone() });
         }
@@ -95,15 +95,15 @@ impl Routes {
         self.failing.retain(|address, failing| failing.times > 0 || self.tried.contains(address));
         for address in self.tried.clone() {
             changed |= match problems.get(&Some(address)).or_else(|| problems.get(&None)) {
-                Some(problem) => self.failed(cx, address, problem),
+                Some(problem) => self.failed(cx, address, &Private::new(*problem)),
                 None => self.failing.remove(&address).is_some_and(|failing| failing.until.is_some()),
             };
         }
         changed
     }
 
-    fn failed(&mut self, cx: &mut Context<'_>, address: IpAddr, problem: &str) -> bool {
-        let new = Failing { first: cx.now, problem: String::new(), times: 0, until: None };
+    fn failed(&mut self, cx: &mut Context<'_>, address: IpAddr, problem: &Private) -> bool {
+        let new = Failing { first: cx.now, problem: Private::default(), times: 0, until: None };
         let failing = self.failing.entry(address).or_insert(new);
         // `first` stays while the address is away: when it returns, one failure is enough.
         if cx.now.since(failing.first) < RETRY {
@@ -117,7 +117,7 @@ impl Routes {
         let span = WITHHELD.get(usize::from(failing.times) - 1).copied().unwrap_or(WITHHELD_MAX);
         failing.until = Some(cx.now + span);
         self.withheld_due = self.withheld_due.into_iter().chain(failing.until).min();
-        core::mem::replace(&mut failing.problem, problem.into()) != problem || begins
+        core::mem::replace(&mut failing.problem, problem.clone()) != *problem || begins
     }
 
     /// Ends the withholding that is due. Returns whether there was any.
@@ -142,9 +142,9 @@ impl Routes {
     }
 
     /// The addresses that are left to other nodes, each with its problem.
-    pub(crate) fn withheld(&self) -> impl Iterator<Item = (IpAddr, &str)> {
+    pub(crate) fn withheld(&self) -> impl Iterator<Item = (IpAddr, &Private)> {
         let withheld = self.failing.iter().filter(|(_, failing)| failing.until.is_some());
-        withheld.map(|(address, failing)| (*address, failing.problem.as_str()))
+        withheld.map(|(address, failing)| (*address, &failing.problem))
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {

@@ -5,6 +5,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::private::Private;
+
 /// The type of the Ethernet frames that carry beacons: IEEE 802's first one for local experiments.
 pub const BEACON_ETHER_TYPE: u16 = 0x88b5;
 /// What the payload of every beacon begins with. Other programs may use the same type.
@@ -97,5 +99,5 @@ pub struct BeaconStatus {
     /// The numbers of the nodes with which beacons pass in both directions.
     pub reaches: Vec<u32>,
     /// Why the host cannot send beacons there.
-    pub problem: Option<String>,
+    pub problem: Option<Private>,
 }

@@ -1,7 +1,6 @@
 //! The public types of claims. A *claim* is a command that makes a provider, such as a cloud, route an address to this host.
 
-use alloc::string::String;
-
+use standin_base::failure::Failure;
 use standin_base::time::Duration;
 
 use super::host::CommandEnd;
@@ -119,7 +118,7 @@ pub struct ClaimStatus {
     /// The node that the address is assigned to, verified or not.
     pub node: Option<u32>,
     /// How that node's last call has failed. A verified claim has one while its verifications give no answer.
-    pub problem: Option<String>,
+    pub problem: Option<Failure>,
 }
 
 /// How far a claim has come.

@@ -11,6 +11,7 @@ use core::fmt;
 use core::net::IpAddr;
 use core::ops::RangeInclusive;
 
+use standin_base::reader::Reader;
 use standin_base::time::Duration;
 use standin_leases::addresses::placement::Preference;
 use standin_leases::timing::Timing;
@@ -86,24 +87,52 @@ pub struct Config {
     /// The checks that count only on the holder of an address. They are not in `checks`.
     #[cfg_attr(feature = "serde", serde(default))]
     pub holder_checks: Vec<HolderCheckConfig>,
-    /// Set only while the file is being reloaded.
+    /// Apart from its `instance`, set only while the file is being reloaded.
     #[cfg_attr(feature = "serde", serde(default))]
     pub host: HostContext,
 }
 
-/// What only the host knows about a file that it has read for a reload.
+/// What only the host knows about a file that it has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HostContext {
     /// This host's address among the file's nodes.
     pub node: Option<IpAddr>,
-    /// Whether the daemon is a named instance, which can only be a witness.
-    pub is_named_instance: bool,
+    /// The daemon's `--instance`, at the start and in each reload. A named instance can only be a witness.
+    #[cfg_attr(
+        feature = "serde",
+        serde(default, alias = "is_named_instance", deserialize_with = "instance_or_flag")
+    )]
+    pub instance: Option<String>,
     /// The changes to this host's own options that need a restart, a line each. The host logs them itself.
     pub needs_restart: Vec<String>,
     /// The file differs from the active one, if only in a comment. Its reload then accepts no lost own address.
     #[cfg_attr(feature = "serde", serde(default))]
     pub is_edited: bool,
+}
+
+impl HostContext {
+    /// An operator of this host's daemon.
+    #[must_use]
+    pub fn reader(&self) -> Reader<'_> {
+        Reader { instance: self.instance.as_deref(), ..Reader::OPERATOR }
+    }
+}
+
+/// Recordings of 0.8.0 say only whether the instance has a name. Replay needs no more, so that name is empty.
+#[cfg(feature = "serde")]
+fn instance_or_flag<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    #[derive(serde::Deserialize)]
+    #[serde(untagged)]
+    enum Stored {
+        IsNamed(bool),
+        Name(Option<String>),
+    }
+
+    Ok(match serde::Deserialize::deserialize(deserializer)? {
+        Stored::IsNamed(is_named) => is_named.then(String::new),
+        Stored::Name(name) => name,
+    })
 }
 
 #[cfg(feature = "serde")]

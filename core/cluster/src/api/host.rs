@@ -2,16 +2,20 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
+use standin_base::failure::{Ending, Failure};
 use standin_base::host;
 use standin_base::host::{AddressError, FileError, Placed};
+use standin_base::private::Private;
+use standin_base::reader::Reader;
 use standin_base::time::Duration;
 
 use super::beacon_types::{Beacon, BeaconRecord, GatewayProbe, LinkRoutes};
+use super::cause::{Cause, CauseLabel};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
@@ -257,7 +261,7 @@ pub enum Done {
     /// Each route or rule that could not be installed.
     Routes(Vec<RouteFailure>),
     /// How a check or hook ended, and the last line that it printed, shortened and without control characters.
-    Command(CommandEnd, String),
+    Command(CommandEnd, Private),
     /// The host's own kernel has dropped an announcement of this address.
     AnnouncementDropped(IpAddr),
     /// The other hosts that answer, one for each such address; or why they could not be asked.
@@ -287,49 +291,47 @@ pub enum CommandEnd {
     /// It was killed at its timeout.
     TimedOut,
     /// It could not be started, for this reason.
-    NotStarted(String),
+    NotStarted(Private),
     /// The process that a check looks for does not run.
     NoProcess,
     /// A built-in check got a negative answer, such as a refused connection or a wrong status.
-    Failed(String),
+    Failed(Private),
 }
 
 impl CommandEnd {
     /// Why the command could not run at all, if that is so. A shell reports that with the statuses 126 and 127.
     #[must_use]
-    pub fn inability(&self, output: &str) -> Option<String> {
+    pub fn inability(&self, output: &Private) -> Option<Failure> {
         if let Self::NotStarted(why) = self {
-            return Some(why.clone());
+            return Some(Failure::decode(why.for_operator()));
         }
         if matches!(self, Self::Exited(126 | 127)) { self.failure(output) } else { None }
     }
 
     /// Why the command counts as failed, followed by its `output`; none for a success.
-    pub(crate) fn failure(&self, output: &str) -> Option<String> {
-        match self {
-            Self::Exited(0) => None,
-            _ if output.is_empty() => Some(alloc::format!("{self}")),
-            Self::Exited(_)
-            | Self::Signalled(_)
-            | Self::TimedOut
-            | Self::NotStarted(_)
-            | Self::NoProcess
-            | Self::Failed(_) => Some(alloc::format!("{self}: {output}")),
-        }
-    }
-}
-
-impl fmt::Display for CommandEnd {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Exited(status) => write!(f, "exited with status {status}"),
-            Self::Signalled(signal) => write!(f, "ended by signal {signal}"),
-            // Never reword this: recordings store only the text, by which `replay` recognises a check that hangs.
-            Self::TimedOut => f.write_str("timed out"),
-            Self::NotStarted(why) => write!(f, "cannot be run: {why}"),
-            Self::NoProcess => f.write_str("no such process is running"),
-            Self::Failed(why) => f.write_str(why),
-        }
+    #[must_use]
+    pub fn failure(&self, output: &Private) -> Option<Failure> {
+        let after_colon = || output.after_colon(Reader::OPERATOR);
+        let ending = match self {
+            Self::Exited(0) => return None,
+            Self::Exited(status) => Ending::Exited(*status),
+            Self::Signalled(signal) => Ending::Signalled(*signal),
+            Self::TimedOut => Ending::TimedOut,
+            Self::NoProcess => Ending::NoProcess,
+            Self::NotStarted(why) => {
+                return Some(Failure::private(format!(
+                    "cannot be run: {}{}",
+                    why.for_operator(),
+                    after_colon()
+                )));
+            }
+            // The system's error may be exactly a code, such as "timed out". Peers and snapshots read that as a public
+            // ending, and this node must have the same value as they do.
+            Self::Failed(why) => {
+                return Some(Failure::decode(&format!("{}{}", why.for_operator(), after_colon())));
+            }
+        };
+        Some(Failure { ending: Some(ending), details: output.clone() })
     }
 }
 
@@ -339,7 +341,7 @@ impl fmt::Display for CommandEnd {
 pub(crate) struct FailedHook {
     pub(crate) hook: String,
     pub(crate) address: Option<IpAddr>,
-    pub(crate) problem: String,
+    pub(crate) problem: Failure,
     /// How many more have failed.
     pub(crate) others: u32,
 }
@@ -501,10 +503,10 @@ pub struct MoveRecord {
     pub from_address: Option<IpAddr>,
     /// The same for the node `to`.
     pub to_address: Option<IpAddr>,
-    /// The reason in words.
-    pub why: String,
+    /// The reason.
+    pub why: Cause,
     /// The reason as the label `cause` of the metric that counts moves.
-    pub cause: String,
+    pub cause: CauseLabel,
     /// The downtime that has ended with this entry, if this node knows it.
     pub downtime: Option<Duration>,
     /// The downtime is an upper bound. While it lasts: it may have begun later than `unix_micros`.
@@ -515,4 +517,35 @@ pub struct MoveRecord {
     pub is_move: bool,
     /// It counts as an outage: no other node took the address over.
     pub is_outage: bool,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_has_its_released_string_and_survives_a_snapshot() {
+        for (end, output, encoded) in [
+            (CommandEnd::Exited(1), "", "exited with status 1"),
+            (CommandEnd::Signalled(9), "a: b", "ended by signal 9: a: b"),
+            (CommandEnd::TimedOut, "a", "timed out: a"),
+            (CommandEnd::NoProcess, "", "no such process is running"),
+            (CommandEnd::NotStarted(Private::new("a")), "b", "cannot be run: a: b"),
+            (CommandEnd::Failed(Private::new("refused")), "", "refused"),
+            (CommandEnd::Failed(Private::new("timed out")), "a", "timed out: a"),
+        ] {
+            let failure = end.failure(&Private::new(output)).unwrap();
+
+            assert_eq!(failure.encode(), encoded);
+            assert_eq!(Failure::decode(encoded), failure);
+        }
+    }
+
+    #[test]
+    fn the_error_of_a_built_in_check_is_public_only_if_it_is_a_code() {
+        let failure = |why: &str| CommandEnd::Failed(Private::new(why)).failure(&Private::default());
+
+        assert_eq!(failure("timed out"), Some(Ending::TimedOut.into()));
+        assert_eq!(failure("timed out at hunter2"), Some(Failure::private("timed out at hunter2")));
+    }
 }

@@ -12,7 +12,7 @@ type Derived = (&'static str, fn(&Status) -> usize);
 /// The kinds that follow from other fields of a status than its [`Problem`]s and [`Warning`]s.
 const DERIVED: &[Derived] = &[
     ("unserved", |status| if status.knows_holders() { status.unserved().count() } else { 0 }),
-    ("at_risk", |status| status.typed_risks().len()),
+    ("at_risk", |status| status.risks().len()),
     ("wrong_key", |status| status.nodes.iter().filter(|node| status.has_wrong_key(node)).count()),
     ("key_missing", |status| status.nodes_lacking_key().count()),
     ("log_lines_dropped", |status| usize::from(status.log_lines_dropped > 0)),
@@ -34,9 +34,8 @@ impl Status {
     pub fn problem_counts(&self) -> BTreeMap<&'static str, usize> {
         let mut counts: BTreeMap<_, _> = problem_kinds().map(|kind| (kind, 0)).collect();
         let of_nodes = self.nodes.iter().flat_map(|node| &node.problems).map(Problem::kind);
-        for kind in of_nodes
-            .chain(self.warnings.iter().map(Warning::kind))
-            .chain(self.typed_risks().iter().map(Risk::kind))
+        for kind in
+            of_nodes.chain(self.warnings.iter().map(Warning::kind)).chain(self.risks().iter().map(Risk::kind))
         {
             *counts.entry(kind).or_default() += 1;
         }

@@ -2,6 +2,8 @@
 //!
 //! A row is a problem's kind, its variant and its text. A test fails unless each kind has an alert rule in
 //! `docs/reference/metrics-alerts.yml` and a row in `docs/reference/metrics.md`. Kinds are part of the released interface.
+//!
+//! A command for this host comes from the reader, who knows the instance. One for another host is part of the text.
 
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -12,6 +14,7 @@ use standin_base::kinds::problems;
 use standin_base::time::Duration;
 
 use super::status::{NodeName, rounded_up, summarise};
+use crate::{Audience, Failure, LinkProblem, MissingService, Private, Reader, ServiceFault};
 
 /// For the snapshots in old recordings, whose warnings name no port.
 #[cfg(feature = "serde")]
@@ -29,12 +32,25 @@ pub(super) fn name_nodes(nodes: &[NodeName]) -> String {
     }
 }
 
+/// `node A`, or `nodes A, B, C`.
+pub(super) fn list_nodes(nodes: &[NodeName]) -> String {
+    let noun = if nodes.len() == 1 { "node" } else { "nodes" };
+    let names: Vec<String> = nodes.iter().map(NodeName::to_string).collect();
+    format!("{noun} {}", names.join(", "))
+}
+
+/// Whether two failures differ in nothing that the reader may see.
+pub(super) fn look_alike(first: &Failure, second: &Failure, reader: Reader<'_>) -> bool {
+    first.ending == second.ending
+        && (reader.audience != Audience::Operator || first.details == second.details)
+}
+
 problems! {
     /// What keeps a node from serving addresses, or some of them.
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    pub enum Problem {
+    pub enum Problem in describe(reader: Reader<'_>) {
         /// No heartbeat arrives from it.
         "lost" Lost => "lost: it does not answer";
         /// It is connected, but does not answer requests (CTDB's protocol only).
@@ -50,8 +66,8 @@ problems! {
         /// A check is down, or no interface has a link.
         "unhealthy" Unhealthy {
             /// Which, and what the check printed, if that is known.
-            reason: Option<String>,
-        } => "unhealthy{}", reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+            reason: Option<ServiceFault>,
+        } => "unhealthy{}", reason.as_ref().map(|reason| format!(": {}", reason.describe(reader))).unwrap_or_default();
         /// An operator has drained it.
         "drained" Drained {
             /// When that ends by itself.
@@ -76,7 +92,7 @@ problems! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    pub enum Warning {
+    pub enum Warning in describe(reader: Reader<'_>) {
         /// Heartbeats arrive by TCP only.
         "udp_blocked" UdpBlocked {
             /// Their sender.
@@ -108,8 +124,8 @@ problems! {
             node: NodeName,
         } => "another device, {mac}, answers for {address}, which node {node} serves: find it, and remove the address there";
         /// The cluster has not committed the `nodes` of this node's file.
-        "nodes_pending" NodesPending => "the `nodes` of standin.toml are not active yet: run `standin apply` here, or \
-            `standin reload` on every host that has the file";
+        "nodes_pending" NodesPending => "the `nodes` of standin.toml are not active yet: run {} here, or \
+            `standin reload` on every host that has the file", reader.command("apply");
         /// The addresses of a group are on several nodes.
         "group_split" GroupSplit {
             /// The group.
@@ -125,17 +141,22 @@ problems! {
             /// The sections that differ.
             sections: Vec<String>,
         } => "node {node} uses a different standin.toml from this host ({}): run `standin apply` on the host where it was \
-            edited last, or copy it by hand and run `standin reload`",
-            sections.join(", ");
+            edited last, or copy it by hand and run {}",
+            sections.join(", "), reader.command("reload");
         /// This node's configuration on disk differs from the active one, in more than comments and layout. The driver
         /// adds this to a status, since the machine reads no files.
         "not_reloaded" NotReloaded {
             /// The first file that was changed, added or removed.
-            file: String,
+            file: Private,
             /// Whether the configuration on disk can be read, and has no errors.
             valid: bool,
-        } => "{file} has changed on this host and was not reloaded: {}",
-            if *valid { "run `standin apply` here, or `standin reload`" } else { "a reload would fail, and `standin check` shows why" };
+        } => "{} has changed on this host and was not reloaded: {}",
+            if reader.audience == Audience::Operator { file.for_operator() } else { "the configuration" },
+            if *valid {
+                format!("run {} here, or {}", reader.command("apply"), reader.command("reload"))
+            } else {
+                format!("a reload would fail, and {} shows why", reader.command("check"))
+            };
         /// A node that is being added has no vote yet.
         "not_voting" NotVoting {
             /// That node.
@@ -148,8 +169,8 @@ problems! {
         "node_list_not_stored" NodeListNotStored {
             /// That node.
             node: NodeName,
-        } => "node {node} cannot write /var/lib/standin/nodes, which blocks changes of `nodes`: see its log, and \
-            free space there";
+        } => "node {node} cannot write {}/nodes, which blocks changes of `nodes`: see its log, and \
+            free space there", reader.state_directory();
         /// An operator has forced a quorum, and not all lost nodes have rejoined or been removed.
         "quorum_forced" QuorumForced {
             /// Those nodes.
@@ -180,9 +201,9 @@ problems! {
             /// The addresses.
             addresses: Vec<IpAddr>,
             /// What failed for the first of them, and why.
-            problem: String,
-        } => "node {node} cannot install the routes and rules of {} ({problem}): repair that, then run `standin reload` there",
-            summarise(addresses.iter().copied()).unwrap_or_default();
+            problem: Private,
+        } => "node {node} cannot install the routes and rules of {} ({}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default(), problem.show(reader);
         /// The calls of claims fail on a node, or it leaves addresses to others because they did.
         "claim_failing" ClaimFailing {
             /// That node.
@@ -190,9 +211,9 @@ problems! {
             /// The addresses.
             addresses: Vec<IpAddr>,
             /// What failed for the first of them, and why.
-            problem: String,
-        } => "the claim of {} fails on node {node} ({problem}): repair that, then run `standin reload` there",
-            summarise(addresses.iter().copied()).unwrap_or_default();
+            problem: Failure,
+        } => "the claim of {} fails on node {node} ({}): repair that, then run `standin reload` there",
+            summarise(addresses.iter().copied()).unwrap_or_default(), problem.show(reader);
         /// The last run of a hook has failed on a node.
         "hook_failed" HookFailed {
             /// That node.
@@ -202,11 +223,11 @@ problems! {
             /// The address that it ran for.
             address: Option<IpAddr>,
             /// How it ended, and the last line that it printed.
-            problem: String,
+            problem: Failure,
             /// How many more hooks have failed there.
             others: u32,
-        } => "the hook {hook}{} failed on node {node} ({problem}){}: repair that, then run `standin reload` there",
-            address.map(|address| format!(" for {address}")).unwrap_or_default(),
+        } => "the hook {hook}{} failed on node {node} ({}){}: repair that, then run `standin reload` there",
+            address.map(|address| format!(" for {address}")).unwrap_or_default(), problem.show(reader),
             if *others > 0 { format!(", and so did {others} more") } else { String::new() };
         /// A node's guard process has ended, and could not be replaced.
         "guard_missing" GuardMissing {
@@ -219,8 +240,8 @@ problems! {
             node: NodeName,
             /// The interface.
             interface: String,
-            /// Why, in words that follow the interface's name.
-            problem: String,
+            /// Why.
+            problem: LinkProblem,
         } => "on node {node}, {interface} {problem}: clients may not reach an address there";
         /// An operator has paused the moves that checks, failback and rebalancing cause.
         "paused" Paused {
@@ -230,9 +251,10 @@ problems! {
             seconds_since: u32,
             /// When it ends by itself.
             seconds_left: Option<u32>,
-        } => "the cluster was paused{} {} ago: checks and failback move no addresses {}until `standin resume`",
+        } => "the cluster was paused{} {} ago: checks and failback move no addresses {}until {}",
             by.as_ref().map(|node| format!(" from node {node}")).unwrap_or_default(), rounded_up(*seconds_since),
-            seconds_left.map(|left| format!("for {} more, or ", rounded_up(left))).unwrap_or_default();
+            seconds_left.map(|left| format!("for {} more, or ", rounded_up(left))).unwrap_or_default(),
+            reader.command("resume");
         /// A node whose timing is a duration has measured a longer stall or round trip than that tolerates.
         "timing_too_short" TimingTooShort {
             /// That node.
@@ -269,8 +291,8 @@ problems! {
             /// That node.
             node: NodeName,
             /// Why its last run has failed, if that is known.
-            failure: Option<String>,
-        } => "check {check} is down on node {node}{}", failure.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+            failure: Option<Failure>,
+        } => "{}", describe_check_down(check, &[*node], failure.as_ref(), reader);
         /// The program of a check is missing on a node, or cannot be executed.
         "check_cannot_run" CheckCannotRun {
             /// The check.
@@ -278,8 +300,8 @@ problems! {
             /// That node.
             node: NodeName,
             /// How its last run has ended.
-            failure: String,
-        } => "check {check} cannot run on node {node} ({failure}): install its program there, and make that executable";
+            failure: Failure,
+        } => "{}", describe_cannot_run(check, &[*node], failure, reader);
         /// A check with `role = true` has passed on several nodes for longer than a switchover takes.
         "role_conflict" RoleConflict {
             /// The check.
@@ -351,9 +373,8 @@ problems! {
             /// The unit.
             unit: String,
             /// How it has failed.
-            problem: String,
-        } => "unit {unit} has failed on node {node} ({problem}): see `systemctl status {unit}` there, repair it, \
-            then run `standin reload` there";
+            problem: Failure,
+        } => "{}", describe_unit_failed(unit, &[*node], problem, reader);
         /// Another host's beacons say that it serves addresses which this node serves too.
         "split_brain" SplitBrain {
             /// Its node address.
@@ -398,15 +419,15 @@ problems! {
             /// The addresses.
             addresses: Vec<IpAddr>,
             /// The unit or check that is missing.
-            why: String,
+            why: MissingService,
         } => "clients get no service at {}: on node {node}, {why}",
             summarise(addresses.iter().copied()).unwrap_or_default();
         /// This node has started without beacons, and its file adds nodes to the pair that it has stored. It has heard none of them.
         "awaits_contact" AwaitsContact => "this node serves nothing until it hears the others, because its file adds nodes to its \
             stored list, and it cannot see whether they serve: let their heartbeats pass";
         /// `standin apply` has begun on this host, and has ended before its last step. The driver adds this to a status.
-        "apply_unfinished" ApplyUnfinished => "`standin apply` has not finished on this host, so the hosts may have different \
-            files or an old key: run the same command here again";
+        "apply_unfinished" ApplyUnfinished => "{} has not finished on this host, so the hosts may have different \
+            files or an old key: run the same command here again", reader.command("apply");
         /// TCP connections to a node are open and heartbeats pass, but the data is not acknowledged.
         "tcp_stalled" TcpStalled {
             /// The senders.
@@ -431,8 +452,8 @@ problems! {
             moves: Vec<(IpAddr, NodeName)>,
             /// The pins that are not the drill's.
             earlier_pins: Vec<IpAddr>,
-        } => "`standin drill` has not finished on this host, and its pins prevent failback: run {}",
-            describe_undoing(moves, earlier_pins);
+        } => "{} has not finished on this host, and its pins prevent failback: run {}",
+            reader.command("drill"), describe_undoing(moves, earlier_pins, reader);
         /// The beacons of a pair's other node have never arrived, so this node takes no address from a silent partner.
         "no_beacons" NoBeacons {
             /// This node's interfaces on which that is so.
@@ -444,22 +465,100 @@ problems! {
             /// That node.
             node: NodeName,
             /// The endpoint's address, and the error.
-            problem: String,
-        } => "`holder-endpoint` does not listen on node {node} ({problem}), so a load balancer sends no client there: \
-            free the port, or give the option only a port";
+            problem: Private,
+        } => "`holder-endpoint` does not listen on node {node} ({}), so a load balancer sends no client there: \
+            free the port, or give the option only a port", problem.show(reader);
     }
 }
 
-fn describe_undoing(moves: &[(IpAddr, NodeName)], earlier_pins: &[IpAddr]) -> String {
-    let moves: String = moves
-        .iter()
-        .map(|(address, home)| format!("`standin move {address} {}`, then ", home.address))
-        .collect();
-    let except = if earlier_pins.is_empty() { "" } else { " --except " };
+#[expect(clippy::wildcard_enum_match_arm, reason = "few warnings are shared by several nodes")]
+impl Warning {
+    /// Its node, if other nodes often have the same warning; otherwise empty.
+    #[must_use]
+    pub const fn shared_nodes(&self) -> &[NodeName] {
+        match self {
+            Self::CheckDown { node, .. }
+            | Self::CheckCannotRun { node, .. }
+            | Self::UnitFailed { node, .. } => core::slice::from_ref(node),
+            _ => &[],
+        }
+    }
+
+    /// Whether both can be [shared](Self::shared_nodes), and the reader sees no difference but their nodes.
+    #[must_use]
+    pub fn is_alike(&self, other: &Self, reader: Reader<'_>) -> bool {
+        match (self, other) {
+            (
+                Self::CheckDown { check, failure: None, .. },
+                Self::CheckDown { check: other_check, failure: None, .. },
+            ) => check == other_check,
+            (
+                Self::CheckDown { check: name, failure: Some(failure), .. },
+                Self::CheckDown { check: other_name, failure: Some(other_failure), .. },
+            )
+            | (
+                Self::CheckCannotRun { check: name, failure, .. },
+                Self::CheckCannotRun { check: other_name, failure: other_failure, .. },
+            )
+            | (
+                Self::UnitFailed { unit: name, problem: failure, .. },
+                Self::UnitFailed { unit: other_name, problem: other_failure, .. },
+            ) => name == other_name && look_alike(failure, other_failure, reader),
+            _ => false,
+        }
+    }
+
+    /// One text for all `nodes` whose warnings are [alike](Self::is_alike). A warning that is never shared ignores them.
+    #[must_use]
+    pub fn describe_for(&self, nodes: &[NodeName], reader: Reader<'_>) -> String {
+        match self {
+            Self::CheckDown { check, failure, .. } => {
+                describe_check_down(check, nodes, failure.as_ref(), reader)
+            }
+            Self::CheckCannotRun { check, failure, .. } => describe_cannot_run(check, nodes, failure, reader),
+            Self::UnitFailed { unit, problem, .. } => describe_unit_failed(unit, nodes, problem, reader),
+            _ => self.describe(reader),
+        }
+    }
+}
+
+fn describe_check_down(
+    check: &str,
+    nodes: &[NodeName],
+    failure: Option<&Failure>,
+    reader: Reader<'_>,
+) -> String {
+    let failure = failure.map_or_default(|failure| format!(": {}", failure.show(reader)));
+    format!("check {check} is down on {}{failure}", list_nodes(nodes))
+}
+
+fn describe_cannot_run(check: &str, nodes: &[NodeName], failure: &Failure, reader: Reader<'_>) -> String {
     format!(
-        "{moves}`standin unpin{except}{}`",
-        earlier_pins.iter().map(IpAddr::to_string).collect::<Vec<_>>().join(",")
+        "check {check} cannot run on {} ({}): install its program there, and make that executable",
+        list_nodes(nodes),
+        failure.show(reader)
     )
+}
+
+fn describe_unit_failed(unit: &str, nodes: &[NodeName], failure: &Failure, reader: Reader<'_>) -> String {
+    format!(
+        "unit {unit} has failed on {} ({}): see `systemctl status {unit}` there, repair it, then run `standin reload` there",
+        list_nodes(nodes),
+        failure.show(reader)
+    )
+}
+
+fn describe_undoing(moves: &[(IpAddr, NodeName)], earlier_pins: &[IpAddr], reader: Reader<'_>) -> String {
+    let mut commands = Vec::new();
+    for (address, home) in moves {
+        commands.push(reader.command(format_args!("move {address} {}", home.address)).to_string());
+    }
+
+    let except = if earlier_pins.is_empty() { "" } else { " --except " };
+    let pins: Vec<String> = earlier_pins.iter().map(IpAddr::to_string).collect();
+    commands.push(reader.command(format_args!("unpin{except}{}", pins.join(","))).to_string());
+
+    commands.join(", then ")
 }
 
 fn describe_stop_timeout(millis: u32) -> String {

@@ -2,19 +2,20 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::kinds::problems;
 
-use super::problems::name_nodes;
+use super::problems::{list_nodes, look_alike, name_nodes};
 use super::router_types::{RouterState, RouterStatus};
 use super::service_types::{Remark, RemarkKind};
 use super::status::{
     AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, rounded_up, summarise,
 };
 use super::timing_status::Misfit;
+use crate::{Audience, Cause, Failure, Private, Reader};
 
 /// For so many minutes a failover counts as recent.
 pub(crate) const RECENT_MINUTES: u64 = 10;
@@ -26,7 +27,7 @@ problems! {
     #[derive(Clone, Debug, PartialEq, Eq)]
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
-    pub enum Risk {
+    pub enum Risk in describe(reader: Reader<'_>) {
         /// The majority needs every node that can still vote.
         "no_spare_vote" NoSpareVote {
             /// How many nodes can vote.
@@ -58,13 +59,9 @@ problems! {
             /// How many that one has had.
             failovers: u32,
             /// The reason for the last of them.
-            why: String,
-        } => "flapping: {failovers} failovers of {} in {RECENT_MINUTES} min (last: {why}){}; `standin why` lists \
-            the causes", summarise(addresses.iter().copied().take(1)).unwrap_or_default(), match addresses.len() {
-                0 | 1 => String::new(),
-                2 => format!(", and {} is flapping too", addresses[1]),
-                count => format!(", and {} other addresses are flapping too", count - 1),
-            };
+            #[cfg_attr(feature = "serde", serde(serialize_with = "super::sentences::optional_cause"))]
+            why: Option<Cause>,
+        } => "{}", describe_flapping(addresses, *failovers, why.as_ref(), reader);
         /// This node is so far from another that elections are slow.
         "slow_link" SlowLink {
             /// The round trip.
@@ -78,8 +75,8 @@ problems! {
             /// Their nodes.
             nodes: Vec<NodeName>,
             /// The cause and its remedy.
-            why: String,
-        } => "{} would not come back after a reboot: {why}", name_nodes(nodes);
+            why: Private,
+        } => "{} would not come back after a reboot: {}", name_nodes(nodes), why.show(reader);
         /// The last start of a service has failed on a node, so a failover to it may fail too.
         "failed_start" FailedStart {
             /// That node.
@@ -89,9 +86,8 @@ problems! {
             /// Whether it is a check.
             is_check: bool,
             /// How it has failed.
-            problem: String,
-        } => "{} {name} failed at its last start on node {node} ({problem}), so that node gets no failback: repair it, \
-            then move the address there, or run `standin reload` there", if *is_check { "check" } else { "unit" };
+            problem: Failure,
+        } => "{}", describe_failed_start(name, *is_check, &[*node], problem, reader);
         /// The processes of a unit have ended, but systemd still calls it active, so nothing moves.
         "unit_exited" UnitExited {
             /// The node on which it should run.
@@ -99,22 +95,23 @@ problems! {
             /// The unit.
             unit: String,
         } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it there, and \
-            see `standin check`";
+            see {}", reader.command("check");
         /// A node's state directory cannot be written.
         "cannot_store" CannotStore {
             /// That node.
             node: NodeName,
             /// The directory and its error.
-            why: String,
-        } => "node {node} cannot write {why}, so a restart there forgets drains and changes of `nodes`: repair that disk";
+            why: Private,
+        } => "node {node} cannot write {}, so a restart there forgets drains and changes of `nodes`: repair that disk",
+            if reader.audience == Audience::Operator { why.for_operator() } else { "its state directory" };
         /// A node's flight recorder has stopped, although it is enabled.
         "recorder_stopped" RecorderStopped {
             /// That node.
             node: NodeName,
             /// The cause.
-            why: String,
-        } => "the flight recorder has stopped on node {node} ({why}), so an incident there could not be replayed: repair that; \
-            if this stays, drain the node and restart its daemon";
+            why: Private,
+        } => "the flight recorder has stopped on node {node} ({}), so an incident there could not be replayed: repair that; \
+            if this stays, drain the node and restart its daemon", why.show(reader);
         /// A node has a local route of another program, and so answers for addresses that it does not hold.
         "local_route" LocalRoute {
             /// That node.
@@ -150,8 +147,8 @@ problems! {
             /// This node.
             node: NodeName,
             /// The file, the cause and the remedy.
-            why: String,
-        } => "another user could become root on node {node}, so reloads fail there: {why}";
+            why: Private,
+        } => "another user could become root on node {node}, so reloads fail there: {}", why.show(reader);
         /// A node cannot use the packet fence, and its file does not choose the guard on which it relies.
         "fence_fallback" FenceFallback {
             /// That node.
@@ -168,6 +165,102 @@ impl Risk {
         /etc/default/instance_configs.cfg, disable nm-cloud-setup, and reboot that host";
 }
 
+#[expect(clippy::wildcard_enum_match_arm, reason = "few risks are shared by several nodes, or have a cause")]
+impl Risk {
+    /// Its nodes, if other nodes often have the same risk; otherwise empty.
+    #[must_use]
+    pub fn shared_nodes(&self) -> &[NodeName] {
+        match self {
+            Self::FailedStart { node, .. } => core::slice::from_ref(node),
+            Self::CannotRestart { nodes, .. } => nodes,
+            _ => &[],
+        }
+    }
+
+    /// Whether both can be [shared](Self::shared_nodes), and the reader sees no difference but their nodes.
+    #[must_use]
+    pub fn is_alike(&self, other: &Self, reader: Reader<'_>) -> bool {
+        match (self, other) {
+            (
+                Self::FailedStart { name, is_check, problem, .. },
+                Self::FailedStart {
+                    name: other_name, is_check: other_is_check, problem: other_problem, ..
+                },
+            ) => {
+                name == other_name && is_check == other_is_check && look_alike(problem, other_problem, reader)
+            }
+            (Self::CannotRestart { why, .. }, Self::CannotRestart { why: other_why, .. }) => {
+                reader.audience != Audience::Operator || why == other_why
+            }
+            _ => false,
+        }
+    }
+
+    /// One text for all `nodes` whose risks are [alike](Self::is_alike). A risk that is never shared ignores them.
+    #[must_use]
+    pub fn describe_for(&self, nodes: &[NodeName], reader: Reader<'_>) -> String {
+        match self {
+            Self::FailedStart { name, is_check, problem, .. } => {
+                describe_failed_start(name, *is_check, nodes, problem, reader)
+            }
+            Self::CannotRestart { why, .. } => {
+                // They come in the order of their private causes.
+                let mut nodes = nodes.to_vec();
+                nodes.sort_by_key(|node| node.number);
+                Self::CannotRestart { nodes, why: why.clone() }.describe(reader)
+            }
+            _ => self.describe(reader),
+        }
+    }
+
+    /// Its text without the cause of the last failover, for a report that shows that elsewhere.
+    #[must_use]
+    pub fn describe_without_cause(&self, reader: Reader<'_>) -> String {
+        match self {
+            Self::Flapping { addresses, failovers, .. } => {
+                describe_flapping(addresses, *failovers, None, reader)
+            }
+            _ => self.describe(reader),
+        }
+    }
+}
+
+fn describe_flapping(
+    addresses: &[IpAddr],
+    failovers: u32,
+    why: Option<&Cause>,
+    reader: Reader<'_>,
+) -> String {
+    let worst = summarise(addresses.iter().copied().take(1)).unwrap_or_default();
+    let last = why.map_or_default(|why| format!(" (last: {})", why.describe(reader)));
+    let others = match addresses {
+        [] | [_] => String::new(),
+        [_, other] => format!(", and {other} is flapping too"),
+        [_, others @ ..] => format!(", and {} other addresses are flapping too", others.len()),
+    };
+
+    format!(
+        "flapping: {failovers} failovers of {worst} in {RECENT_MINUTES} min{last}{others}; {} lists the causes",
+        reader.command("why")
+    )
+}
+
+fn describe_failed_start(
+    name: &str,
+    is_check: bool,
+    nodes: &[NodeName],
+    failure: &Failure,
+    reader: Reader<'_>,
+) -> String {
+    format!(
+        "{} {name} failed at its last start on {} ({}), so that node gets no failback: repair it, then move the address \
+         there, or run `standin reload` there",
+        if is_check { "check" } else { "unit" },
+        list_nodes(nodes),
+        failure.show(reader)
+    )
+}
+
 fn describe_no_standby(node: &NodeName, addresses: &[IpAddr], failing: &[FailingCheck]) -> String {
     let addresses = summarise(addresses.iter().copied()).unwrap_or_default();
     let Some(FailingCheck { check, .. }) = failing.first() else {
@@ -181,15 +274,9 @@ fn describe_no_standby(node: &NodeName, addresses: &[IpAddr], failing: &[Failing
 }
 
 impl Status {
-    /// The [risks](Self::typed_risks), a sentence each.
-    #[must_use]
-    pub fn risks(&self) -> Vec<String> {
-        self.typed_risks().iter().map(Risk::to_string).collect()
-    }
-
     /// What would be down if one more node were lost, and what keeps failing over.
     #[must_use]
-    pub fn typed_risks(&self) -> Vec<Risk> {
+    pub fn risks(&self) -> Vec<Risk> {
         let mut risks = self.router_risks();
         let with_local_routes = self.nodes.iter().filter(|node| !node.local_routes.is_empty());
         risks.extend(
@@ -253,17 +340,20 @@ impl Status {
             services.any(|it| it.node == of.number && it.name == *name && it.problem.is_some())
         };
         let node = of.name();
-        of.remarks.iter().cloned().filter_map(move |Remark { name, is_check, kind, detail }| match kind {
-            RemarkKind::FailedStart if is_problem(&name) => None,
-            RemarkKind::FailedStart => Some(Risk::FailedStart { node, name, is_check, problem: detail }),
-            RemarkKind::Exited => Some(Risk::UnitExited { node, unit: detail }),
-            RemarkKind::CannotRun | RemarkKind::PartFailed => None,
+        of.remarks.iter().filter_map(move |remark| {
+            let Remark { name, is_check, kind, detail } = remark.clone();
+            match kind {
+                RemarkKind::FailedStart if is_problem(&name) => None,
+                RemarkKind::FailedStart => Some(Risk::FailedStart { node, name, is_check, problem: detail }),
+                RemarkKind::Exited => Some(Risk::UnitExited { node, unit: remark.unit()?.into() }),
+                RemarkKind::CannotRun | RemarkKind::PartFailed => None,
+            }
         })
     }
 
     /// One risk for each cause.
     fn restart_risks(&self) -> impl Iterator<Item = Risk> {
-        let mut by_cause: BTreeMap<&String, Vec<NodeName>> = BTreeMap::new();
+        let mut by_cause: BTreeMap<&Private, Vec<NodeName>> = BTreeMap::new();
         for node in &self.nodes {
             if let Some(why) = &node.cannot_restart {
                 by_cause.entry(why).or_default().push(node.name());
@@ -330,7 +420,7 @@ impl Status {
         Some(Risk::Flapping {
             addresses: all.iter().map(|one| one.address).collect(),
             failovers: worst.recent_failovers,
-            why: worst.recent_failure.clone().unwrap_or_default(),
+            why: worst.recent_failure.clone(),
         })
     }
 }

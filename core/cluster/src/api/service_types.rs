@@ -1,8 +1,11 @@
 //! The systemd units that follow an address, and the checks that count only on its holder.
 
+mod codec;
+
 use alloc::string::String;
 use core::fmt;
 
+use standin_base::failure::{Ending, Failure};
 use standin_base::time::Duration;
 
 use super::config::{CheckConfig, Config};
@@ -99,8 +102,19 @@ pub struct Remark {
     pub is_check: bool,
     /// What is the matter.
     pub kind: RemarkKind,
-    /// The cause in words, or the name of the unit that is meant.
-    pub detail: String,
+    /// The cause, unless it is the name of a [unit](Self::unit).
+    pub detail: Failure,
+}
+
+impl Remark {
+    /// The unit that is meant, for the kinds that name one. That name is public.
+    #[must_use]
+    pub fn unit(&self) -> Option<&str> {
+        match self.kind {
+            RemarkKind::Exited | RemarkKind::PartFailed => Some(self.detail.details.for_operator()),
+            RemarkKind::FailedStart | RemarkKind::CannotRun => None,
+        }
+    }
 }
 
 /// The kinds of [`Remark`].
@@ -130,17 +144,14 @@ pub struct ServiceStatus {
     /// Its state there.
     pub state: ServiceState,
     /// How it has failed lately, or why it does not stop.
-    pub problem: Option<String>,
+    pub problem: Option<Failure>,
 }
 
 impl ServiceStatus {
-    /// The `problem` of a unit whose stop has outlasted `stop-timeout`. Other releases send and compare this text.
-    pub(crate) const STOP_OVERDUE: &'static str = "it has not stopped within `stop-timeout`";
-
     /// Whether its problem is no failure, but a stop that still goes on.
     #[must_use]
     pub fn is_slow_to_stop(&self) -> bool {
-        self.problem.as_deref() == Some(Self::STOP_OVERDUE)
+        self.problem == Some(Ending::StopOverdue.into())
     }
 }
 
@@ -148,12 +159,50 @@ impl ServiceStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct ServiceOutage {
-    /// The unit or check that is missing there, in words.
-    pub why: String,
+    /// The unit or check that is missing there.
+    pub why: MissingService,
     /// It is known to have failed, and is not only starting.
     pub failed: bool,
     /// How long ago the address was last available, on any node.
     pub seconds: u32,
+}
+
+/// The unit or check that an address waits for, by its name, and in which way. All of it is public.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(
+    feature = "serde",
+    derive(serde::Serialize, serde::Deserialize),
+    serde(from = "String", into = "String")
+)]
+pub enum MissingService {
+    /// The check has failed.
+    CheckDown(String),
+    /// The check has not passed yet.
+    CheckPending(String),
+    /// The unit's stop has outlasted `stop-timeout`.
+    UnitStopOverdue(String),
+    /// The unit has failed.
+    UnitFailed(String),
+    /// The unit is being stopped.
+    UnitStopping(String),
+    /// The unit is being started.
+    UnitStarting(String),
+    /// The sentence of a later release.
+    Other(String),
+}
+
+impl fmt::Display for MissingService {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::CheckDown(name) => write!(f, "check {name} is down"),
+            Self::CheckPending(name) => write!(f, "check {name} has not passed yet"),
+            Self::UnitStopOverdue(name) => write!(f, "unit {name} is still stopping"),
+            Self::UnitFailed(name) => write!(f, "unit {name} has failed"),
+            Self::UnitStopping(name) => write!(f, "unit {name} is stopping"),
+            Self::UnitStarting(name) => write!(f, "unit {name} is starting"),
+            Self::Other(sentence) => f.write_str(sentence),
+        }
+    }
 }
 
 impl ServiceOutage {

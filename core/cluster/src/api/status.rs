@@ -18,6 +18,7 @@ pub use super::key_status::{KeyStatus, PeerKey};
 use super::router_types::RouterStatus;
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
+use crate::{Cause, Failure, LastMove, LinkProblem, Private};
 
 pub use super::problems::{Problem, Warning};
 
@@ -139,7 +140,7 @@ pub struct NodeStatus {
     /// The fence that it relies on now.
     pub fence: Option<Fence>,
     /// Why it relies on the guard although it would use the packet fence.
-    pub fence_fallback: Option<String>,
+    pub fence_fallback: Option<Private>,
     /// The heartbeat paths to it from the node that took the snapshot; empty unless there are several.
     #[cfg_attr(feature = "serde", serde(default))]
     pub paths: Vec<PathStatus>,
@@ -154,17 +155,17 @@ pub struct NodeStatus {
     pub shut_down_unix_micros: Option<i64>,
     /// Why its daemon would not return to the cluster after a restart or a reboot.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
-    pub cannot_restart: Option<String>,
+    pub cannot_restart: Option<Private>,
     /// Its state directory and the error, if that cannot be written.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
-    pub cannot_store: Option<String>,
+    pub cannot_store: Option<Private>,
     /// Why its flight recorder has stopped, if it has.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
-    pub recorder_stopped: Option<String>,
+    pub recorder_stopped: Option<Private>,
     /// What it runs as root although another user can change it, with the remedy. The driver adds this to its own node, since the
     /// machine reads no files.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
-    pub unsafe_files: Option<String>,
+    pub unsafe_files: Option<Private>,
     /// The floating addresses for which another program has added a local route there.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub local_routes: Vec<IpAddr>,
@@ -302,8 +303,8 @@ pub struct AddressStatus {
     #[cfg_attr(feature = "serde", serde(default))]
     pub recent_failovers: u32,
     /// The reason for the last of those.
-    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
-    pub recent_failure: Option<String>,
+    #[cfg_attr(feature = "serde", serde(flatten, with = "super::cause::json::recent_failure"))]
+    pub recent_failure: Option<Cause>,
     /// Its last move or outage since this node's daemon started.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub last_move: Option<LastMove>,
@@ -329,26 +330,6 @@ pub struct FailingCheck {
     pub node: NodeName,
     /// The check's name.
     pub check: String,
-}
-
-/// The last time that an address left a node, or was served again.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(default))]
-pub struct LastMove {
-    /// When it began, in microseconds since 1970.
-    pub unix_micros: i64,
-    /// How long ago that is.
-    pub seconds_ago: u32,
-    /// The node that had the address.
-    pub from: Option<IpAddr>,
-    /// The node that got it; the same after an outage without a move.
-    pub to: Option<IpAddr>,
-    /// The reason in words.
-    pub why: String,
-    /// The reason as the label `cause` of the metric that counts moves.
-    pub cause: String,
-    /// A failure has caused it, and not an operator, a failback or the switchover of a role.
-    pub unplanned: bool,
 }
 
 /// How much a node is preferred for an address.
@@ -426,7 +407,7 @@ pub struct CheckStatus {
     /// Consecutive successes, counted up to `up-after`.
     pub successes: u32,
     /// Why the last run failed, and the last line that it printed; empty after a success.
-    pub failure: String,
+    pub failure: Failure,
     /// Addresses name it, so it counts for those and not for the node.
     #[cfg_attr(feature = "serde", serde(skip_serializing_if = "core::ops::Not::not"))]
     pub for_addresses: bool,
@@ -448,8 +429,8 @@ pub struct InterfaceStatus {
     pub name: String,
     /// Whether it exists, is up and has a carrier.
     pub up: bool,
-    /// Why clients cannot reach it although it is up, such as `is a port of br0`.
-    pub problem: Option<String>,
+    /// Why clients cannot reach it although it is up.
+    pub problem: Option<LinkProblem>,
 }
 
 /// One of several heartbeat paths to another node.

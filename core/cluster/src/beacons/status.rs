@@ -14,6 +14,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::private::Private;
 use standin_base::time::Instant;
 use standin_leases::Member;
 
@@ -102,7 +103,7 @@ impl Beacons {
                 BeaconStatus {
                     interface: interface.clone(),
                     reaches: reached.map(|node| node.number).collect(),
-                    problem: self.failures.get(interface).cloned(),
+                    problem: self.failures.get(interface).map(Private::new),
                 }
             })
             .collect()

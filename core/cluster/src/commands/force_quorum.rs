@@ -152,8 +152,10 @@ fn force_objection(now: Instant, probes: bool, overview: &Overview<'_>) -> Optio
             format!("node {node} still has a majority: repair this host's connection to the other nodes")
         }
         Some(Refusal::ServedElsewhere(None)) => "nodes with another node list are serving the addresses".into(),
-        Some(Refusal::Removed) => "the other nodes have removed this one; if they are all gone, add it to `nodes` \
-            and run `standin reload` first".into(),
+        Some(Refusal::Removed) => format!(
+            "the other nodes have removed this one; if they are all gone, add it to `nodes` and run {} first",
+            settings.reader().command("reload")
+        ),
         None if !probes => return None,
         None if settings.config.only_votes(settings.endpoint.ip()) => {
             match overview.views().iter().find(|view| !view.state.witness) {

@@ -9,7 +9,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::move_refusals::{check_can_serve, is_withheld_on_probation};
-use super::{Commands, OUTCOME_UNKNOWN, POSTPONED_FOR};
+use super::{Commands, POSTPONED_FOR, outcome_unknown};
 use crate::context::Context;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -180,11 +180,11 @@ fn move_result(
     } else if now < deadline {
         return None;
     } else if !addresses.is_claiming_group(address, settings) {
-        format!("did not get it within {MOVE_TIMEOUT}; {OUTCOME_UNKNOWN} and that node's log")
+        format!("did not get it within {MOVE_TIMEOUT}; {} and that node's log", outcome_unknown(settings))
     } else if now < deadline + addresses.claim_time(address, settings) {
         return None;
     } else {
-        "has it, but its claim is not verified yet: see `standin status`".into()
+        format!("has it, but its claim is not verified yet: see {}", settings.reader().command("status"))
     };
     Some(
         check_can_serve(now, address, overview)

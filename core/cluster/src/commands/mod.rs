@@ -37,8 +37,6 @@ const FORWARD_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFERRED_FOR: Duration = Duration::from_secs(3);
 /// How long a move or drain waits for a link on probation.
 const POSTPONED_FOR: Duration = Duration::from_secs(1);
-/// Ends the message of a command that may have had its effect all the same.
-pub(crate) const OUTCOME_UNKNOWN: &str = "the outcome is unknown: see `standin status`";
 const NO_STREAM: &str = "has no TCP connection with this node";
 
 /// The requests that have not been answered yet.
@@ -153,7 +151,13 @@ impl Commands {
     }
 
     /// Refuses the forwarded requests whose time is over.
-    pub(crate) fn poll_forwarded(&mut self, cx: &mut Context<'_>, peers: &Peers, transport: &mut Transport) {
+    pub(crate) fn poll_forwarded(
+        &mut self,
+        cx: &mut Context<'_>,
+        settings: &Settings,
+        peers: &Peers,
+        transport: &mut Transport,
+    ) {
         if self.forwarded.is_empty() {
             return;
         }
@@ -163,15 +167,21 @@ impl Commands {
         let late: Vec<_> = late.collect();
         for (id, (client, asked, timeout, deadline)) in late {
             let is_unsent = self.unsent.remove(&id).is_some();
+            let unknown = outcome_unknown(settings);
             let reason = match now >= deadline {
                 true if is_unsent => format!("node {asked} {NO_STREAM}"),
-                true => format!("node {asked} has not answered within {timeout}; {OUTCOME_UNKNOWN}"),
+                true => format!("node {asked} has not answered within {timeout}; {unknown}"),
                 false if is_unsent => format!("node {asked} is lost"),
-                false => format!("node {asked} was lost before it answered; {OUTCOME_UNKNOWN}"),
+                false => format!("node {asked} was lost before it answered; {unknown}"),
             };
             transport.reply(cx, Requester::Client(client), Err(reason));
         }
     }
+}
+
+/// Ends the message of a command that may have had its effect all the same.
+pub(crate) fn outcome_unknown(settings: &Settings) -> String {
+    format!("the outcome is unknown: see {}", settings.reader().command("status"))
 }
 
 /// How long the sender of a command waits for its result.

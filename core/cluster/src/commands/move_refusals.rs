@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::net::IpAddr;
 
+use standin_base::reader::Suggested;
 use standin_base::time::Instant;
 use standin_leases::addresses::reason::Obstacle;
 
@@ -35,7 +36,7 @@ pub(super) fn check_can_serve(now: Instant, address: IpAddr, overview: &Overview
         }
         _ if !stays => Some("is being removed from the cluster".into()),
         _ if !leases.voters().contains(&me) => Some("is still being added to the cluster".into()),
-        Some(problem) => Some(format!("cannot serve it: {problem}")),
+        Some(problem) => Some(format!("cannot serve it: {}", problem.describe(overview.settings.reader()))),
         None => {
             let of_address = || hindrance(address, overview).map(|why| format!("cannot serve it: {why}"));
             overview.addresses.claim_refusal(address, overview.settings).or_else(of_address).or_else(of_group)
@@ -55,6 +56,7 @@ pub(super) fn is_withheld_on_probation(address: IpAddr, overview: &Overview<'_>)
 fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
     let (view, (details, _)) = (overview.own_view(), overview.own.details());
     let config = overview.addresses.local().configured(address)?;
+    let reader = overview.settings.reader();
     if view.lists.offers.contains(&address) || overview.own.is_movable(address) {
         // While no peer reaches the gateway, a lost route does not lower the rank.
         let is_served_elsewhere = overview.peers.iter().any(|(_, peer)| peer.up && peer.serves(address));
@@ -71,11 +73,11 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         || view.without_link(Some(&config.interfaces)).map(|down| format!("no link on {}", down.join(", ")));
     let cut_off = || {
         let Obstacle::Unreachable { interface, problem } = unreachable(config, details, &view.lists)? else {
-            return Some(format!("its routes or rules have failed: {}", details.route_problem));
+            return Some(format!("its routes or rules have failed: {}", details.route_problem.show(reader)));
         };
         Some(format!("{interface} {problem}"))
     };
-    if let Some(failure) = overview.failed_service(&view, address) {
+    if let Some(fault) = overview.failed_service(&view, address) {
         let mut failed = overview
             .addresses
             .services()
@@ -83,11 +85,11 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
             .filter(|it| it.problem.is_some());
         let is_stopping = failed.all(ServiceStatus::is_slow_to_stop);
         let remedy = if is_stopping {
-            "try again when it has stopped"
+            "try again when it has stopped".into()
         } else {
-            "repair that, then run `standin reload` there"
+            format!("repair that, then run {} there", Suggested::elsewhere("reload"))
         };
-        return Some(format!("{failure}; {remedy}"));
+        return Some(format!("{}; {remedy}", fault.describe(reader)));
     }
     let otherwise = match () {
         () if details.unplaced.contains(&address) => "it has no interface for it",
@@ -100,6 +102,7 @@ fn hindrance(address: IpAddr, overview: &Overview<'_>) -> Option<String> {
         () if view.lists.rank(address).is_impaired() => "it has recently failed to acquire it, see its log",
         () => "a check of the address has not run yet",
     };
-    let reason = overview.failing_check(&view, address).or_else(no_link).or_else(cut_off);
+    let failing_check = overview.failing_check(&view, address).map(|fault| fault.describe(reader));
+    let reason = failing_check.or_else(no_link).or_else(cut_off);
     Some(reason.unwrap_or_else(|| otherwise.into()))
 }

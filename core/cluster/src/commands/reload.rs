@@ -7,10 +7,12 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::machine::JobId;
+use standin_base::private::Private;
+use standin_base::reader::Reader;
 use standin_base::time::Instant;
 
 use super::Commands;
-use super::reload_trial::{Trial, servable};
+use super::reload_trial::{Refusal, Trial, servable};
 use crate::api::config::Config;
 use crate::api::control::{RequestId, Response};
 use crate::api::host::{CommandEnd, Job};
@@ -31,6 +33,9 @@ pub(super) struct Reloads {
     is_next_forced: bool,
     #[cfg_attr(feature = "serde", serde(default))]
     is_next_edited: bool,
+    /// The waiting requests that come from `standin apply`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    edits: Vec<RequestId>,
 }
 
 #[derive(Clone, Debug)]
@@ -56,7 +61,7 @@ pub(crate) enum Outcome {
     /// The file has these errors.
     Invalid(Vec<String>),
     /// It would cause an outage.
-    Refused(String),
+    Refused(Refusal),
 }
 
 impl Reloads {
@@ -83,6 +88,7 @@ impl Commands {
 
     pub(crate) fn request_reload_of_edit(&mut self, cx: &mut Context<'_>, id: RequestId, force: bool) {
         self.reloads.is_next_edited = true;
+        self.reloads.edits.push(id);
         self.request_reload(cx, Some(id), force);
     }
 
@@ -98,7 +104,7 @@ impl Commands {
         }
     }
 
-    pub(crate) fn first_run_finished(&mut self, name: String, end: &CommandEnd, output: &str) {
+    pub(crate) fn first_run_finished(&mut self, name: String, end: &CommandEnd, output: &Private) {
         if let Some(Loading { trial: Some(trial), .. }) = &mut self.reloads.loading {
             trial.check_finished(name, end, output);
         }
@@ -152,9 +158,9 @@ impl Commands {
         let loading = self.reloads.loading.as_mut()?;
         let trial = loading.trial.as_mut().filter(|trial| !trial.is_running())?;
         if !loading.is_forced
-            && let Err(reason) = trial.judge(cx, loading.job.0, overview, transport)?
+            && let Err(refusal) = trial.judge(cx, loading.job.0, overview, transport)?
         {
-            return Some(Outcome::Refused(reason));
+            return Some(Outcome::Refused(refusal));
         }
         let Trial { mut config, first_runs, .. } = loading.trial.take()?;
         config.host.is_edited |= loading.is_edited;
@@ -164,7 +170,18 @@ impl Commands {
     /// Answers the requests of the reload in flight, and starts the next.
     pub(crate) fn finish_reload(&mut self, cx: &mut Context<'_>, response: &Response) {
         for id in self.reloads.loading.take().into_iter().flat_map(|loading| loading.requests) {
+            self.reloads.edits.retain(|edit| *edit != id);
             cx.run(Job::Respond(id, response.clone()));
+        }
+        self.reloads.start_next(cx);
+    }
+
+    /// The same for a refusal, which suggests to each client the command that it has run.
+    pub(crate) fn refuse_reload(&mut self, cx: &mut Context<'_>, refusal: &Refusal, reader: Reader<'_>) {
+        for id in self.reloads.loading.take().into_iter().flat_map(|loading| loading.requests) {
+            let subcommand = if self.reloads.edits.contains(&id) { "apply" } else { "reload" };
+            self.reloads.edits.retain(|edit| *edit != id);
+            cx.run(Job::Respond(id, Response::Refused { reason: refusal.describe(subcommand, reader) }));
         }
         self.reloads.start_next(cx);
     }
@@ -185,6 +202,26 @@ mod tests {
             commands.finish_reload(&mut harness.at(1), &Response::Done);
             assert_eq!(harness.responses().iter().map(|(id, _)| id.0).collect::<Vec<_>>(), answered);
         }
+    }
+
+    #[test]
+    fn a_shared_refusal_suggests_each_clients_own_command() {
+        let mut harness = Harness::default();
+        let mut commands = Commands::default();
+        commands.request_reload(&mut harness.at(0), None, false);
+        commands.request_reload(&mut harness.at(0), Some(RequestId(1)), false);
+        commands.request_reload_of_edit(&mut harness.at(0), RequestId(2), false);
+        commands.finish_reload(&mut harness.at(1), &Response::Done);
+
+        let refusal = Refusal::FailsOnHolder { check: "web".into(), failure: crate::Ending::TimedOut.into() };
+        commands.refuse_reload(&mut harness.at(2), &refusal, Reader::OPERATOR);
+
+        let refused =
+            |subcommand| Response::Refused { reason: refusal.describe(subcommand, Reader::OPERATOR) };
+        assert_eq!(
+            harness.responses(),
+            [(RequestId(1), refused("reload")), (RequestId(2), refused("apply"))]
+        );
     }
 
     #[test]

@@ -15,6 +15,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
+use standin_base::private::Private;
+use standin_base::reader::Reader;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists::Addresses;
 use standin_leases::ranks::Rank;
@@ -35,6 +38,33 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one before it, and so sees what that one has decided.
 const STAGGER: Duration = Duration::from_millis(500);
 const STAGGERED_MAX: usize = 16;
+
+/// Why a file would cause an outage.
+pub(crate) enum Refusal {
+    /// A holder's check fails on this host, which holds its address.
+    FailsOnHolder { check: String, failure: Failure },
+    /// A check would take these addresses from the last node that can serve them.
+    NoOtherNode { check: String, failure: Failure, addresses: Vec<IpAddr> },
+}
+
+impl Refusal {
+    /// The refusal for somebody who can repeat `standin SUBCOMMAND` with `--force`.
+    pub(crate) fn describe(&self, subcommand: &str, reader: Reader<'_>) -> String {
+        let force = reader.command(format_args!("{subcommand} --force"));
+        match self {
+            Self::FailsOnHolder { check, failure } => format!(
+                "check {check} fails on this host, which holds its address ({}): correct the check, or run {force}",
+                failure.show(reader)
+            ),
+            Self::NoOtherNode { check, failure, addresses } => format!(
+                "check {check} fails on this host ({}), and no other node can serve {} now (correct the check, \
+                 or run {force})",
+                if failure.is_empty() { "it is still recovering".into() } else { failure.show(reader) },
+                summarise(addresses.iter().copied()).unwrap_or_default()
+            ),
+        }
+    }
+}
 
 /// A valid file that is not active yet.
 #[derive(Clone, Debug)]
@@ -75,7 +105,7 @@ impl Trial {
         }
     }
 
-    pub(super) fn check_finished(&mut self, name: String, end: &CommandEnd, output: &str) {
+    pub(super) fn check_finished(&mut self, name: String, end: &CommandEnd, output: &Private) {
         self.running = self.running.saturating_sub(1);
         if let Some(check) = self
             .config
@@ -122,14 +152,11 @@ impl Trial {
         id: u64,
         overview: &Overview<'_>,
         transport: &mut Transport,
-    ) -> Option<Result<(), String>> {
+    ) -> Option<Result<(), Refusal>> {
         // No standby can tell whether such a check would pass there.
         for name in self.config.holder_checks.iter().map(|one| &one.check.name) {
             if let Some(FirstRun { failure: Some(failure), .. }) = self.first_runs.get(name) {
-                return Some(Err(format!(
-                    "check {name} fails on this host, which holds its address ({failure}): correct the check, or run \
-                     `standin reload --force`"
-                )));
+                return Some(Err(Refusal::FailsOnHolder { check: name.clone(), failure: failure.clone() }));
             }
         }
         let mut losses = self.losses(overview);
@@ -157,12 +184,8 @@ impl Trial {
         if !is_late && peers().any(|(at, _)| !self.replies.contains_key(&at)) {
             return None;
         }
-        let failure = if failure.is_empty() { "it is still recovering" } else { failure };
-        Some(Err(format!(
-            "check {name} fails on this host ({failure}), and no other node can serve {} now (correct the check, \
-             or run `standin reload --force`)",
-            summarise(losses.keys().copied())?
-        )))
+        let addresses = losses.keys().copied().collect();
+        Some(Err(Refusal::NoOtherNode { check: name.clone(), failure: failure.clone(), addresses }))
     }
 }
 

@@ -2,10 +2,11 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
 use core::net::IpAddr;
+
+use standin_base::reader::Reader;
 
 use crate::api::config::Config;
 use crate::settings::Settings;
@@ -45,15 +46,15 @@ impl Renumbering {
         };
         Some(format!("this host's node address has changed from {} to {}, and {remedy}", self.from, self.to))
     }
-}
 
-impl fmt::Display for Renumbering {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// What has changed, and what the operator must do.
+    #[must_use]
+    pub fn describe(self, reader: Reader<'_>) -> String {
         let Self { from, to } = self;
-        write!(
-            f,
+        let status = reader.command("status");
+        format!(
             "this host's node address has changed from {from} to {to}, which requires a restart: reload on all hosts \
-             first, then restart one host at a time, and after this one wait until `standin status` shows a majority \
+             first, then restart one host at a time, and after this one wait until {status} shows a majority \
              and no longer lists {from}"
         )
     }
@@ -66,7 +67,7 @@ pub(crate) fn adapt(mut config: Box<Config>, settings: &Settings) -> Result<Box<
         if let Some(why) = change.refusal(&settings.config.nodes, &config) {
             return Err([format!("{}: {why}", config.file)].into());
         }
-        config.host.needs_restart.push(change.to_string());
+        config.host.needs_restart.push(change.describe(settings.reader()));
     }
     // A renumbered host serves under its old address until it is restarted.
     if let Some(new) = config.host.node.filter(|new| *new != own) {
@@ -75,7 +76,7 @@ pub(crate) fn adapt(mut config: Box<Config>, settings: &Settings) -> Result<Box<
         }
     }
     // A named instance has no fence, so it stays a witness while it is removed or renumbered.
-    if config.host.is_named_instance && !config.witnesses.contains(&own) {
+    if config.host.instance.is_some() && !config.witnesses.contains(&own) {
         config.witnesses.push(own);
     }
     Ok(config)
@@ -128,7 +129,7 @@ mod tests {
     fn a_removed_host_keeps_its_file_unless_it_must_stay_a_witness() {
         let mut new = file(&[2, 3], None);
         assert_eq!(*reload(&[1, 2, 3], new.clone()).unwrap(), new);
-        new.host.is_named_instance = true;
+        new.host.instance = Some("web".into());
         assert_eq!(reload(&[1, 2, 3], new).unwrap().witnesses, [node(1)]);
     }
 }

@@ -1,13 +1,15 @@
 //! Health checks: when each runs, how its results are counted, and what they mean for the node.
 
 use alloc::collections::BTreeMap;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use standin_base::failure::Failure;
 use standin_base::machine::JobId;
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 
+use crate::ServiceFault;
 use crate::api::config::{Alarm, CheckConfig};
 use crate::api::host::{CommandEnd, Job};
 use crate::api::notice::Notice;
@@ -43,7 +45,7 @@ struct Check {
     times: Times,
     /// Why its last run could not even begin.
     #[cfg_attr(feature = "serde", serde(default))]
-    cannot_run: Option<String>,
+    cannot_run: Option<Failure>,
 }
 
 /// What tells how long a failure went undetected.
@@ -68,9 +70,9 @@ struct Times {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct FirstRun {
     pub(crate) started: Instant,
-    pub(crate) failure: Option<String>,
+    pub(crate) failure: Option<Failure>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) cannot_run: Option<String>,
+    pub(crate) cannot_run: Option<Failure>,
 }
 
 /// By the name of the check.
@@ -173,7 +175,7 @@ impl Checks {
         let mut is_any_overdue = false;
         for check in self.all.iter_mut().filter(|check| cx.now >= check.overdue_at()) {
             check.status.failures = 1;
-            check.status.failure = "its run takes unusually long".into();
+            check.status.failure = Failure::private("its run takes unusually long");
             is_any_overdue = true;
         }
         self.schedule(cx);
@@ -216,7 +218,7 @@ impl Checks {
         cx: &mut Context<'_>,
         name: &str,
         end: &CommandEnd,
-        output: &str,
+        output: &Private,
     ) -> bool {
         let Some(check) = self.all.iter_mut().find(|check| check.config.name == name) else { return false };
         let before = check.status.clone();
@@ -329,11 +331,11 @@ impl Check {
 }
 
 /// Why a run counts as failed; none if it has passed.
-pub(crate) fn failure_of(config: &CheckConfig, end: &CommandEnd, output: &str) -> Option<String> {
+pub(crate) fn failure_of(config: &CheckConfig, end: &CommandEnd, output: &Private) -> Option<Failure> {
     // A check that cannot be run has no result to invert.
     let inverts = config.invert && !matches!(end, CommandEnd::NotStarted(_));
     match end.failure(output) {
-        None if inverts => Some("it succeeds, and has `invert`".into()),
+        None if inverts => Some(Failure::private("it succeeds, and has `invert`")),
         failure => failure.filter(|_| !inverts),
     }
 }
@@ -347,7 +349,7 @@ fn count_first(status: &mut CheckStatus, config: &CheckConfig, run: &FirstRun) {
 }
 
 /// Counts one result. The first result decides alone.
-pub(crate) fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<String>) {
+pub(crate) fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Option<Failure>) {
     let passed = failure.is_none();
     let (streak, other, needed) = match passed {
         true => (&mut status.successes, &mut status.failures, config.up_after),
@@ -360,15 +362,14 @@ pub(crate) fn count(status: &mut CheckStatus, config: &CheckConfig, failure: Opt
     status.failure = failure.unwrap_or_default();
 }
 
-/// The check that makes a node unhealthy, in words. One that takes all addresses away comes before one with `serve-last`.
-pub(crate) fn describe_failure(checks: &[CheckStatus]) -> Option<String> {
+/// The check that makes a node unhealthy. One that takes all addresses away comes before one with `serve-last`.
+pub(crate) fn fault(checks: &[CheckStatus]) -> Option<ServiceFault> {
     let down = checks.iter().filter(|check| check.makes_unhealthy());
-    let CheckStatus { name, serves_last, successes, failure, .. } =
-        down.min_by_key(|check| check.serves_last)?;
-    let effect = if *serves_last { ", so this node serves only what no other can" } else { "" };
+    let CheckStatus { name: check, serves_last, successes, failure, .. } =
+        down.min_by_key(|check| check.serves_last)?.clone();
     Some(match successes {
-        0 => format!("check {name} is down{effect}: {failure}"),
-        _ => format!("check {name} is down{effect}: it is recovering, successes in a row: {successes}"),
+        0 => ServiceFault::CheckDown { check, serves_last, failure: Some(failure) },
+        _ => ServiceFault::CheckRecovering { check, serves_last, successes },
     })
 }
 
@@ -392,9 +393,9 @@ mod tests {
             ("-++", true),
         ] {
             let mut status = CheckStatus::default();
-            results
-                .chars()
-                .for_each(|result| count(&mut status, &config, (result == '-').then(|| "failed".into())));
+            results.chars().for_each(|result| {
+                count(&mut status, &config, (result == '-').then(|| Failure::private("failed")))
+            });
             assert_eq!(status.up, Some(up), "{results}");
         }
     }

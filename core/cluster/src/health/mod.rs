@@ -4,6 +4,7 @@ pub(crate) mod checks;
 pub(crate) mod criteria;
 mod roles;
 
+use standin_base::private::Private;
 use standin_base::time::Instant;
 use standin_leases::lists::{CheckResults, Lists};
 use standin_leases::ranks::Rank;
@@ -58,7 +59,7 @@ impl HealthChecks {
         cx: &mut Context<'_>,
         name: &str,
         end: &CommandEnd,
-        output: &str,
+        output: &Private,
     ) -> Changed {
         let were_outdated = self.checks.are_outdated();
         let changed = Changed::STATE.when(self.checks.finished(cx, name, end, output));
@@ -143,7 +144,8 @@ mod tests {
     fn the_first_result_of_a_check_changes_the_state() {
         let mut harness = Harness::default();
         let mut health = with_one_check(&mut harness, false);
-        let changed = health.check_finished(&mut harness.at(1), "web", &CommandEnd::Exited(1), "");
+        let changed =
+            health.check_finished(&mut harness.at(1), "web", &CommandEnd::Exited(1), &Private::default());
         assert_eq!((changed, health.checks().is_up("web")), (Changed::STATE, Some(false)));
     }
 

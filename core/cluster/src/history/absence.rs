@@ -8,7 +8,8 @@ use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 
-use super::records::{Downtime, Entry, Event};
+use super::records::Entry;
+use crate::api::cause::{Cause, Downtime, MoveEvent};
 use crate::api::startup::Startup;
 use crate::host_facts::HostFacts;
 
@@ -55,8 +56,8 @@ impl Absence {
             return;
         }
         entry.is_outage = true;
-        entry.event = if entry.from == entry.to { Event::Outage } else { Event::Moved };
-        entry.why = "no node served it when the daemon on this node started".into();
+        entry.event = if entry.from == entry.to { MoveEvent::Outage } else { MoveEvent::Moved };
+        entry.why = Cause::UnservedAtStart;
         // The time of day may have been set back.
         let absence = self.served_until.and_then(|until| host.unix_micros(Instant::START).checked_sub(until));
         if let Some(absence) = absence.and_then(|micros| u64::try_from(micros).ok()) {

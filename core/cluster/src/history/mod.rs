@@ -1,17 +1,18 @@
 //! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
-//! `records` logs and stores the result. `recent` keeps what the status shows of it. `service_gaps` adds the times
+//! `records` logs and stores the result, in the `line_order`.
+//! `recent` keeps what the status shows of it. `service_gaps` adds the times
 //! in which a holder had no service, and `absence` those before this daemon's start. `groups` explains why a group has moved.
 
 mod absence;
 mod groups;
 mod holders;
+mod line_order;
 mod outages;
 mod recent;
 mod records;
 mod service_gaps;
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use core::net::IpAddr;
 
@@ -29,6 +30,7 @@ use self::groups::Groups;
 use self::outages::Outages;
 use self::recent::Recent;
 use self::service_gaps::ServiceGaps;
+use crate::api::cause::{Cause, CauseNode, UnixMicros};
 use crate::api::config::Config;
 use crate::api::host::Job;
 use crate::api::startup::Startup;
@@ -191,23 +193,28 @@ impl Moves {
         }
     }
 
+    /// A reason in words, as hooks get it.
     pub(crate) fn describe(&self, reason: &Reason, settings: &Settings, host: &HostFacts) -> String {
-        reason.describe(&|member| self.name_of(member, settings), &|at| {
-            let millis = host.unix_micros(at).div_euclid(1_000).rem_euclid(86_400_000);
-            format!(
-                "{:02}:{:02}:{:02}.{:03}",
-                millis / 3_600_000,
-                millis / 60_000 % 60,
-                millis / 1_000 % 60,
-                millis % 1_000
-            )
-        })
+        self.resolve(reason, settings, host).describe(settings.reader())
     }
 
-    fn name_of(&self, member: Member, settings: &Settings) -> String {
-        let Some((_, address)) = self.host(member) else { return format!("node {}", member.0) };
-        settings.name_at(address)
+    /// A reason in terms that do not depend on this node's list and clock.
+    fn resolve(&self, reason: &Reason, settings: &Settings, host: &HostFacts) -> Cause {
+        // Only milliseconds are shown, and causes that read the same must be equal, since they share a log line.
+        let time = |at| UnixMicros(host.unix_micros(at).div_euclid(1_000).saturating_mul(1_000));
+        reason.clone().resolve(|member| self.node(member, settings), time).into()
     }
+
+    fn node(&self, member: Member, settings: &Settings) -> CauseNode {
+        match self.host(member) {
+            Some((_, address)) => node_at(address, settings),
+            None => CauseNode::Unlisted { number: member.0 },
+        }
+    }
+}
+
+fn node_at(address: IpAddr, settings: &Settings) -> CauseNode {
+    CauseNode::Host { address, name: settings.config.names.get(&address).map(|name| name.as_str().into()) }
 }
 
 pub(crate) fn repair(from: String, to: String) -> Reason {

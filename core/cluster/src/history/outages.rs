@@ -3,9 +3,8 @@
 //! Downtime begins with the failure, not with its detection: when the holder was last heard, when its check last passed, or
 //! when the quorum was lost. A node that was cut off claims no downtime, since other nodes may have served meanwhile.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -14,10 +13,10 @@ use standin_leases::Mode;
 use standin_leases::addresses::history::{Move, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
-use super::Moves;
-use super::records::{Downtime, Entry, Event};
+use super::records::Entry;
+use super::{Moves, node_at};
 use crate::addresses::Addresses;
-use crate::api::timing_status::describe_stall;
+use crate::api::cause::{Blindness, Cause, CauseLabel, Downtime, Mismatch, MoveEvent};
 use crate::quorum::{Changes, Quorum};
 use crate::reachability::verdict::Verdict;
 use crate::report::Overview;
@@ -55,7 +54,7 @@ struct Ongoing {
     since: Instant,
     downtime: Downtime,
     holder: Option<IpAddr>,
-    cause: String,
+    cause: CauseLabel,
 }
 
 /// The last time that this node was without a quorum.
@@ -160,19 +159,19 @@ impl Moves {
             before_start: Duration::ZERO,
             ended: began + downtime,
             downtime: Downtime::Measured,
-            why: self.describe(reason, overview.settings, overview.host),
-            cause: reason.label().into(),
+            why: self.resolve(reason, overview.settings, overview.host),
+            cause: reason.label(),
             stage,
-            event: if from == to { Event::Outage } else { Event::Moved },
+            event: if from == to { MoveEvent::Outage } else { MoveEvent::Moved },
             is_move: to.is_some() && from != to,
             is_outage: to.is_none() || from == to,
             has_left: to.is_some() && from != to && self.history.holder(address) != to,
         };
         if matches!(reason, Reason::Restored { .. } | Reason::OtherInterface { .. }) {
-            return Entry { event: Event::Moved, is_move: true, is_outage: false, ..entry };
+            return Entry { event: MoveEvent::Moved, is_move: true, is_outage: false, ..entry };
         }
         if *reason == Reason::Reclaimed && stage == MoveStage::Final {
-            return Entry { event: Event::Moved, is_move: true, ..entry };
+            return Entry { event: MoveEvent::Moved, is_move: true, ..entry };
         }
         if stage == MoveStage::Provisional {
             return self.provisional_entry(entry, overview.peers, overview.quorum);
@@ -184,9 +183,8 @@ impl Moves {
         if let Some(to) =
             to.filter(|_| stage == MoveStage::Withdrawn || from.is_none() && is_found && ongoing.is_none())
         {
-            let why =
-                format!("{} was serving it when this node reached it", self.name_of(to, overview.settings));
-            let (event, downtime) = (Event::HolderKnown, Downtime::Unknown);
+            let why = Cause::FoundServing { node: self.node(to, overview.settings) };
+            let (event, downtime) = (MoveEvent::HolderKnown, Downtime::Unknown);
             return Entry { why, event, downtime, is_move: false, is_outage: false, ..entry };
         }
         if let Some(Ongoing { since, downtime, holder, cause }) = ongoing {
@@ -196,13 +194,13 @@ impl Moves {
             entry.downtime = Downtime::Unknown;
         }
         if *reason == Reason::Unobserved && !entry.is_move {
-            entry.why = "the daemon on this node was not running".into();
+            entry.why = Cause::DaemonNotRunning;
             entry.is_outage = to.is_none();
         } else if *reason == Reason::Unobserved && to == Some(overview.quorum.me()) {
-            entry.why = "it had no holder when the daemon on this node started".into();
+            entry.why = Cause::NoHolderAtStart;
         }
         if let Some(culprit) = culprit {
-            entry.why = format!("it moved with {culprit} of its group, for which {}", entry.why);
+            entry.why = Cause::WithGroup { culprit, cause: Box::new(entry.why) };
         }
         name_rejection(now, &mut entry, reason, overview);
         if let Some(passed) = last_passed(&entry, reason, overview) {
@@ -221,7 +219,7 @@ impl Moves {
             entry.downtime = Downtime::Unknown;
             // It may itself have been the one that was cut off.
             if matches!(reason, Reason::Ineligible(_, Obstacle::Lost { .. })) {
-                entry.why += ", while this node could not reach the gateway either";
+                entry.why = Cause::WhileIsolated { cause: Box::new(entry.why) };
             }
         }
         name_reunion(&mut entry, reason, overview);
@@ -229,7 +227,7 @@ impl Moves {
             entry.began = entry.down_since;
         }
         if to.is_none() {
-            let (holder, cause) = (entry.from.map(|(_, from)| from), entry.cause.clone());
+            let (holder, cause) = (entry.from.map(|(_, from)| from), entry.cause);
             let ongoing = Ongoing { since: entry.down_since, downtime: entry.downtime, holder, cause };
             self.outages.ongoing.insert(address, ongoing);
             let is_bound = matches!(entry.downtime, Downtime::AtMost | Downtime::SinceCheckPassed);
@@ -239,20 +237,18 @@ impl Moves {
     }
 
     fn provisional_entry(&self, entry: Entry, peers: &Peers, quorum: &Quorum) -> Entry {
-        let (up, all) = peers.counts();
+        let (reached, nodes) = peers.counts();
         let why = match quorum.leases().lease_end() {
-            None => format!("this node lost the quorum, and reaches {up} of {all} nodes"),
-            Some(_) if quorum.mode() == Mode::Pair => {
-                "this node has no link, and cannot reach its partner".into()
-            }
-            Some(_) => "this node cannot reach a node that others can".into(),
+            None => Cause::QuorumLost { reached, nodes },
+            Some(_) if quorum.mode() == Mode::Pair => Cause::PartnerUnreachable,
+            Some(_) => Cause::NodeUnreachable,
         };
         let gap = self.outages.gap.as_ref().filter(|gap| gap.until == Instant::NEVER);
         let began = gap.map_or(entry.began, |gap| gap.since.min(entry.began));
         Entry {
             why,
             began,
-            event: Event::HolderUnknown,
+            event: MoveEvent::HolderUnknown,
             downtime: Downtime::Unknown,
             is_outage: false,
             ..entry
@@ -286,14 +282,13 @@ fn name_rejection(now: Instant, entry: &mut Entry, reason: &Reason, overview: &O
         return;
     };
     let Some(peer) = overview.peers.get(at).filter(|peer| !peer.up) else { return };
-    let differs = match &overview.host.key {
-        Some(key) if key.rejects(at) => "cluster key",
-        _ if peer.has_other_list(now) => "node list",
+    let mismatch = match &overview.host.key {
+        Some(key) if key.rejects(at) => Mismatch::ClusterKey,
+        _ if peer.has_other_list(now) => Mismatch::NodeList,
         _ => return,
     };
-    entry.why =
-        format!("{} was rejected: its {differs} differs from this node's", overview.settings.name_at(at));
-    entry.cause = "rejected".into();
+    entry.why = Cause::Rejected { node: node_at(at, overview.settings), mismatch };
+    entry.cause = CauseLabel::Rejected;
 }
 
 /// A node that yields as soon as it meets its partner again cannot know whether that has served the address meanwhile.
@@ -309,7 +304,7 @@ fn name_reunion(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
         && overview.quorum.mode() == Mode::Pair
         && overview.peers.iter().any(|(_, peer)| has_met(peer))
     {
-        entry.why = "its partner may have served it while this node could not reach the partner".into();
+        entry.why = Cause::PartnerMayHaveServed;
         entry.downtime = Downtime::Unknown;
     }
 }
@@ -332,7 +327,7 @@ fn name_stall(entry: &mut Entry, reason: &Reason, overview: &Overview<'_>) {
     let length = Duration(length);
     let tolerated = Duration(tolerated);
     if ended.since(entry.began) <= length + REPORTED_WITHIN && entry.began.since(ended) <= REPORTED_WITHIN {
-        entry.why = format!("{} {}", overview.settings.name_at(at), describe_stall(length, tolerated));
+        entry.why = Cause::Stalled { node: node_at(at, overview.settings), length, tolerated };
         // Its kernel answers until the lease ends.
         if peer.is_some() && entry.downtime == Downtime::Measured {
             entry.downtime = Downtime::AtMost;
@@ -369,7 +364,7 @@ fn last_passed(entry: &Entry, reason: &Reason, overview: &Overview<'_>) -> Optio
 fn date_dead_port(entry: &mut Entry, reason: &Reason, earliest: Instant, overview: &Overview<'_>) {
     if let Reason::Ineligible(_, Obstacle::Unreachable { interface, problem }) = reason
         && let Some((_, at)) = entry.from
-        && let Some(verdict) = Verdict::decode(problem)
+        && let Some(verdict) = problem.verdict()
         && verdict.is_probed()
     {
         let peer = Some(at).filter(|at| *at != overview.settings.endpoint.ip());
@@ -410,18 +405,17 @@ fn apply_sight(
         Sight::CutOff(_) | Sight::Partial => is_lost || peer.is_none(),
     };
     if !is_cause_known {
-        let limit = if sight == Sight::Partial { "could not reach all nodes" } else { "had no quorum" };
-        let what = if entry.is_move { "moved" } else { "was released" };
-        (entry.why, entry.cause) = (format!("{what} while this node {limit}"), "unknown".into());
+        let blindness = if sight == Sight::Partial { Blindness::MissedNodes } else { Blindness::NoQuorum };
+        entry.why = Cause::OutOfSight { has_moved: entry.is_move, blindness };
+        entry.cause = CauseLabel::Unknown;
     }
     match sight {
         Sight::NoQuorum(since) if from.is_some() => {
             entry.down_since = entry.down_since.min(since);
             if quorum.mode() == Mode::Majority {
                 entry.is_outage = true;
-                let detail = if seemed_lost { format!(", and {}", entry.why) } else { String::new() };
-                (entry.why, entry.cause) =
-                    (format!("the cluster had no quorum{detail}"), "no_majority".into());
+                entry.why = Cause::NoQuorum { cause: seemed_lost.then(|| Box::new(entry.why.clone())) };
+                entry.cause = CauseLabel::NoMajority;
             }
         }
         Sight::Lapsed(since) | Sight::CutOff(since) if was_local => {

@@ -1,7 +1,6 @@
 //! The last move of each address, and how often failures have moved it lately.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -9,10 +8,11 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::history::Move;
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
-use super::records::{Downtime, Entry, Event};
+use super::records::Entry;
+use crate::api::cause::{Cause, CauseLabel, Downtime, LastMove, MoveEvent};
 use crate::api::notice::Notice;
 use crate::api::risks::RECENT_MINUTES;
-use crate::api::status::{LastMove, Status};
+use crate::api::status::Status;
 use crate::host_facts::HostFacts;
 use crate::report::Overview;
 
@@ -38,7 +38,7 @@ struct OfAddress {
     began: Instant,
     failovers: Vec<Instant>,
     /// The reason for the last of those.
-    failure: String,
+    failure: Cause,
 }
 
 /// Whether a reason is a failure. While a role `is_switching`, the checks of addresses are expected to change.
@@ -75,16 +75,19 @@ impl Recent {
             && entry.downtime == Downtime::Unknown
             && !self.addresses.contains_key(&entry.address);
         let has_stayed = entry.from == entry.to && !entry.is_move && !entry.is_outage;
-        if is_first || has_stayed || matches!(entry.event, Event::HolderUnknown | Event::HolderKnown) {
+        if is_first || has_stayed || matches!(entry.event, MoveEvent::HolderUnknown | MoveEvent::HolderKnown)
+        {
             return;
         }
         // To a node that was cut off, every holder has seemed lost.
-        let unplanned = is_failure && entry.cause != Reason::Unobserved.label();
+        let unplanned = is_failure && entry.cause != CauseLabel::Unknown;
         let [from, to] = [entry.from, entry.to].map(|host| host.map(|(_, address)| address));
         let one = self.addresses.entry(entry.address).or_default();
         // What seemed the beginning of a switchover was a failure if the role returns to the same node.
-        let has_returned =
-            from.is_none() && to == one.last.from && one.last.cause == "check" && !one.last.unplanned;
+        let has_returned = from.is_none()
+            && to == one.last.from
+            && one.last.cause == CauseLabel::Check
+            && !one.last.unplanned;
         let unplanned = unplanned || has_returned;
         if unplanned {
             one.failure.clone_from(if has_returned { &one.last.why } else { &entry.why });
@@ -93,7 +96,7 @@ impl Recent {
             from,
             to,
             why: entry.why.clone(),
-            cause: entry.cause.clone(),
+            cause: entry.cause,
             unplanned,
             ..LastMove::default()
         };

@@ -1,24 +1,21 @@
 //! Entries of the history as log lines and stored records.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use alloc::format;
-use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::history::MoveStage;
 
+use super::line_order::Place;
+use super::node_at;
+use crate::api::cause::{Cause, CauseLabel, Downtime, MoveEvent, MoveLine};
 use crate::api::host::{Job, MoveRecord};
 use crate::api::notice::Notice;
 use crate::context::Context;
 use crate::host_facts::HostFacts;
 use crate::settings::Settings;
-
-/// The most addresses that one log line names.
-const NAMED_MAX: usize = 10;
-/// Nodes learn of each other's addresses within this time, so shorter downtimes cannot be told apart.
-pub(super) const RESOLUTION: Duration = Duration::from_millis(100);
 
 /// A node's number and address.
 pub(super) type Host = (u32, IpAddr);
@@ -38,38 +35,14 @@ pub(super) struct Entry {
     pub(super) before_start: Duration,
     pub(super) ended: Instant,
     pub(super) downtime: Downtime,
-    pub(super) why: String,
-    pub(super) cause: String,
+    pub(super) why: Cause,
+    pub(super) cause: CauseLabel,
     pub(super) stage: MoveStage,
-    pub(super) event: Event,
+    pub(super) event: MoveEvent,
     pub(super) is_move: bool,
     pub(super) is_outage: bool,
     /// The address has left `to` before this entry was complete.
     pub(super) has_left: bool,
-}
-
-/// What the time from `down_since` to `ended` says of the downtime.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Downtime {
-    Measured,
-    /// Another node may have served the address for a part of it.
-    AtMost,
-    /// The service failed at some time after its check last passed.
-    SinceCheckPassed,
-    Unknown,
-    /// Unknown, because it lasts. It may have begun later than recorded.
-    UnfinishedBound,
-}
-
-/// Which log event reports an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub(super) enum Event {
-    Moved,
-    Outage,
-    HolderUnknown,
-    HolderKnown,
 }
 
 /// What the entries of one log line have in common.
@@ -77,8 +50,9 @@ pub(super) enum Event {
 struct Line {
     from: Option<Host>,
     to: Option<Host>,
-    why: String,
-    event: Event,
+    place: Place,
+    why: Cause,
+    event: MoveEvent,
     downtime: Downtime,
     has_left: bool,
 }
@@ -97,8 +71,8 @@ pub(super) fn log_and_store(
         let downtime = if downtime == Downtime::UnfinishedBound { Downtime::Unknown } else { downtime };
         let time =
             (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since) + entry.before_start);
-        let (addresses, longest) =
-            lines.entry(Line { from, to, why: why.clone(), event, downtime, has_left }).or_default();
+        let line = Line { from, to, place: Place::of(&why), why: why.clone(), event, downtime, has_left };
+        let (addresses, longest) = lines.entry(line).or_default();
         addresses.push(address);
         *longest = time.unwrap_or_default().max(*longest);
         let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
@@ -120,7 +94,7 @@ pub(super) fn log_and_store(
         });
     }
     for (line, (addresses, longest)) in lines {
-        cx.notice(line.notice(addresses, longest, |at| settings.name_at(at)));
+        cx.notice(line.notice(addresses, longest, settings));
     }
     if !records.is_empty() {
         cx.run(Job::RecordMoves(records));
@@ -128,65 +102,26 @@ pub(super) fn log_and_store(
 }
 
 impl Line {
-    fn notice(self, addresses: Vec<IpAddr>, unserved: Duration, name: impl Fn(IpAddr) -> String) -> Notice {
-        let Self { from, to, why, event, downtime, has_left } = self;
-        let earlier = if has_left { " earlier, and away since" } else { "" };
-        let ((from, from_address), (to, to_address)) = (from.unzip(), to.unzip());
-        let (all, down) = (list(&addresses), describe_downtime(downtime, unserved));
-        let text = match (event, from_address, to_address) {
-            (Event::HolderUnknown, ..) => {
-                let text = format!("{all}: {why}: NOT SERVED, unless by a node that is out of reach");
-                return Notice::HolderUnknown { addresses, why, text };
-            }
-            (Event::HolderKnown, _, Some(at)) => {
-                return Notice::HolderKnown { addresses, at, text: format!("{all}: {why}") };
-            }
-            (Event::Outage, _, Some(at)) => {
-                let text = format!("{all} on {} again: {why}{down}", name(at));
-                return Notice::Outage { addresses, at, unserved, why, text };
-            }
-            (_, Some(from), Some(to)) if from == to => {
-                format!("{all}: {why}; down for {} ms", unserved.0.div_ceil(1_000))
-            }
-            (_, Some(from), Some(to)) => {
-                format!("{all} from {} to {}{earlier}: {why}{down}", name(from), name(to))
-            }
-            (_, None, Some(to)) => format!("{all} to {}{earlier}: {why}{down}", name(to)),
-            (_, _, None) => format!("{all}: NOT SERVED any more: {why}"),
-        };
-        Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
-    }
-}
+    fn notice(self, addresses: Vec<IpAddr>, unserved: Duration, settings: &Settings) -> Notice {
+        let Self { from, to, why, event, downtime, has_left, .. } = self;
+        let (from, from_address) = from.unzip();
+        let (to, to_address) = to.unzip();
+        let line = Box::new(MoveLine {
+            addresses: addresses.clone(),
+            from: from_address.map(|address| node_at(address, settings)),
+            to: to_address.map(|address| node_at(address, settings)),
+            why: why.clone(),
+            event,
+            unserved,
+            downtime,
+            has_left,
+        });
 
-fn list(addresses: &[IpAddr]) -> String {
-    let named = addresses.iter().take(NAMED_MAX).map(IpAddr::to_string).collect::<Vec<_>>().join(", ");
-    match addresses.len().saturating_sub(NAMED_MAX) {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
-}
-
-fn describe_downtime(downtime: Downtime, time: Duration) -> String {
-    let tenths = time.0.saturating_add(50_000) / 100_000;
-    let bound = match downtime {
-        Downtime::Unknown | Downtime::UnfinishedBound => return String::new(),
-        _ if time < RESOLUTION => return "; down for less than 0.1 s".into(),
-        Downtime::Measured => "",
-        Downtime::AtMost => " at most",
-        Downtime::SinceCheckPassed => " at most, since the check last passed",
-    };
-    format!("; down for {}.{} s{bound}", tenths / 10, tenths % 10)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn downtime_is_rounded_and_claimed_only_if_known() {
-        let text = |downtime, millis| describe_downtime(downtime, Duration::from_millis(millis));
-        assert_eq!(text(Downtime::Measured, 99), "; down for less than 0.1 s");
-        assert_eq!(text(Downtime::AtMost, 1_250), "; down for 1.3 s at most");
-        assert_eq!(text(Downtime::Unknown, 1_250), "");
+        match (event, to_address) {
+            (MoveEvent::HolderUnknown, _) => Notice::HolderUnknown { addresses, why, line },
+            (MoveEvent::HolderKnown, Some(at)) => Notice::HolderKnown { addresses, at, line },
+            (MoveEvent::Outage, Some(at)) => Notice::Outage { addresses, at, unserved, why, line },
+            _ => Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, line },
+        }
     }
 }

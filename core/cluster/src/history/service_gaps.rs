@@ -4,7 +4,6 @@
 //! entry of its own, and so does the rest of a start that has taken too long to wait for.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -13,8 +12,9 @@ use standin_leases::Member;
 use standin_leases::addresses::history::MoveStage;
 
 use super::Moves;
-use super::records::{Downtime, Entry, Event, Host, RESOLUTION};
-use crate::api::service_types::ServiceOutage;
+use super::records::{Entry, Host};
+use crate::api::cause::{Cause, CauseLabel, Downtime, MoveEvent};
+use crate::api::service_types::{MissingService, ServiceOutage};
 use crate::api::status::{Status, Warning};
 use crate::changes::Changed;
 use crate::report::Overview;
@@ -97,8 +97,8 @@ impl ServiceGaps {
         let is_before = |gap: &Gap| {
             Some(gap.holder) == entry.from
                 && gap.since <= entry.began
-                && gap.until <= entry.ended + RESOLUTION
-                && entry.began <= gap.until + RESOLUTION
+                && gap.until <= entry.ended + Downtime::RESOLUTION
+                && entry.began <= gap.until + Downtime::RESOLUTION
         };
         Some(all.remove(all.iter().position(is_before)?).since)
     }
@@ -157,7 +157,8 @@ impl ServiceGaps {
             |gap: &mut Gap| gap.until <= now && (!are_moves_pending || now.since(gap.until) >= MOVE_AWAITED);
         let mut entries = Vec::new();
         self.gaps.retain(|address, all| {
-            let ended = all.extract_if(.., is_due).filter(|gap| gap.until.since(gap.since) >= RESOLUTION);
+            let ended =
+                all.extract_if(.., is_due).filter(|gap| gap.until.since(gap.since) >= Downtime::RESOLUTION);
             entries.extend(ended.map(|gap| gap.into_entry(*address)));
             !all.is_empty()
         });
@@ -187,10 +188,10 @@ impl Gap {
             down_since: self.since,
             ended: self.until,
             downtime: Downtime::Measured,
-            why: alloc::format!("its service was down ({})", self.outage.why),
-            cause: "check".into(),
+            why: Cause::ServiceDown { missing: self.outage.why },
+            cause: CauseLabel::Check,
             stage: MoveStage::Final,
-            event: Event::Outage,
+            event: MoveEvent::Outage,
             is_move: false,
             is_outage: self.outage.failed,
             has_left: false,
@@ -265,7 +266,7 @@ impl Moves {
         overview: &Overview<'_>,
         transport: &Transport,
     ) {
-        let mut problems: BTreeMap<(u32, String), Vec<IpAddr>> = BTreeMap::new();
+        let mut problems: BTreeMap<(u32, MissingService), Vec<IpAddr>> = BTreeMap::new();
         for one in &mut status.addresses {
             let Some(node) = one.node else { continue };
             let Some(mut outage) = overview.service_outage(Member(node), one.address, transport) else {

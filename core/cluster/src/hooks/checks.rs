@@ -4,6 +4,8 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 
+use standin_base::reader::Reader;
+
 use crate::addresses::Addresses;
 use crate::api::service_types::RemarkKind;
 use crate::api::status::CheckStatus;
@@ -31,8 +33,8 @@ impl ReportedChecks {
             }
             if *up == Some(false) && !self.0.contains(name) && is_failure(name, health, addresses) {
                 self.0.insert(name.clone());
-                let colon = if failure.is_empty() { "" } else { ": " };
-                return Some((DOWN, name.clone(), format!("check {name} is down{colon}{failure}")));
+                let reason = format!("check {name} is down{}", failure.after_colon(Reader::OPERATOR));
+                return Some((DOWN, name.clone(), reason));
             }
         }
         None

@@ -3,8 +3,7 @@
 //! Such a host attracts no address from the first moment. It gives up its own only after [`GRACE`]: the port may be free again by
 //! then, or the same reload may have reached the other hosts. If all are impaired, nothing moves.
 
-use alloc::string::String;
-
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 
 use crate::changes::Changed;
@@ -23,7 +22,7 @@ pub(crate) struct Endpoint {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 struct Failure {
-    why: String,
+    why: Private,
     since: Instant,
     has_lasted: bool,
     /// The revision of the held addresses at the last poll.
@@ -32,7 +31,7 @@ struct Failure {
 
 impl Endpoint {
     /// Takes in the host's report. Another cause does not restart the time.
-    pub(crate) fn reported(&mut self, now: Instant, why: Option<String>) {
+    pub(crate) fn reported(&mut self, now: Instant, why: Option<Private>) {
         self.failure = why.map(|why| match self.failure.take() {
             Some(earlier) => Failure { why, ..earlier },
             None => Failure { why, since: now, has_lasted: false, held_revision: 0 },
@@ -55,7 +54,7 @@ impl Endpoint {
     }
 
     /// Why it does not listen, once that has lasted.
-    pub(crate) fn problem(&self) -> Option<&String> {
+    pub(crate) fn problem(&self) -> Option<&Private> {
         self.failure.as_ref().filter(|failure| failure.has_lasted).map(|failure| &failure.why)
     }
 }

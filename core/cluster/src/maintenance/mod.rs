@@ -7,6 +7,7 @@ mod stored_drain;
 #[cfg(test)]
 mod tests;
 
+use standin_base::reader::Reader;
 use standin_base::time::{Duration, Instant};
 
 use self::drains::Drains;
@@ -45,8 +46,8 @@ impl MaintenanceState {
     pub(crate) fn change_drain(
         &mut self,
         cx: &mut Context<'_>,
-        requester: Requester,
-        command: Command,
+        (requester, command): (Requester, Command),
+        reader: Reader<'_>,
         peers: &Peers,
         host: &HostFacts,
         transport: &mut Transport,
@@ -88,7 +89,7 @@ impl MaintenanceState {
             }
         }
 
-        self.stored_drain.answer_once_written(cx, requester, transport);
+        self.stored_drain.answer_once_written(cx, requester, reader, transport);
         Changed::STATE
     }
 

@@ -10,6 +10,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use standin_base::host::FileError;
+use standin_base::reader::Reader;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
@@ -98,13 +99,18 @@ impl StoredDrain {
         &mut self,
         cx: &mut Context<'_>,
         requester: Requester,
+        reader: Reader<'_>,
         transport: &mut Transport,
     ) {
         let persists = self.mark.wanted();
         if !self.mark.is_writing() {
             transport.reply(cx, requester, Ok(()));
         } else if self.waiting.len() >= WAITING_MAX {
-            transport.reply(cx, requester, Err(failure(persists, "too many requests are waiting")));
+            transport.reply(
+                cx,
+                requester,
+                Err(failure(requester, persists, "too many requests are waiting", reader)),
+            );
         } else {
             self.waiting.push((requester, persists, cx.now + WRITE_TIMEOUT));
         }
@@ -179,6 +185,7 @@ impl MaintenanceState {
         &mut self,
         cx: &mut Context<'_>,
         result: Result<(), FileError>,
+        reader: Reader<'_>,
         transport: &mut Transport,
         quorum: &mut Quorum,
     ) -> Changed {
@@ -194,7 +201,7 @@ impl MaintenanceState {
         }
         for (requester, persists, _) in core::mem::take(&mut self.stored_drain.waiting) {
             let result = match result {
-                Err(error) => Err(failure(persists, &format!("{error}"))),
+                Err(error) => Err(failure(requester, persists, &format!("{error}"), reader)),
                 Ok(()) if persists == self.stored_drain.is_set() => Ok(()),
                 Ok(()) => Err("a later `drain` or `undrain` has overridden it".into()),
             };
@@ -208,6 +215,7 @@ impl MaintenanceState {
         &mut self,
         cx: &mut Context<'_>,
         host: &HostFacts,
+        reader: Reader<'_>,
         transport: &mut Transport,
     ) {
         self.stored_drain.poll_timer(cx, host);
@@ -217,19 +225,21 @@ impl MaintenanceState {
         let late: Vec<_> = self.stored_drain.waiting.extract_if(.., |(.., until)| cx.now >= *until).collect();
         for (requester, persists, _) in late {
             let why = format!("no answer from the disk within {WRITE_TIMEOUT}");
-            transport.reply(cx, requester, Err(failure(persists, &why)));
+            transport.reply(cx, requester, Err(failure(requester, persists, &why, reader)));
         }
     }
 }
 
-fn failure(persists: bool, why: &str) -> String {
+fn failure(requester: Requester, persists: bool, why: &str, reader: Reader<'_>) -> String {
+    // Only a client on this host has named the instance.
+    let reader = if matches!(requester, Requester::Client(_)) { reader } else { Reader::OPERATOR };
+    let directory = reader.state_directory();
+
     if persists {
         format!(
-            "it is drained, but that will not outlast a restart while it cannot write /var/lib/standin/drained ({why})"
+            "it is drained, but that will not outlast a restart while it cannot write {directory}/drained ({why})"
         )
     } else {
-        format!(
-            "done, but it may be drained after a restart: it cannot remove /var/lib/standin/drained ({why})"
-        )
+        format!("done, but it may be drained after a restart: it cannot remove {directory}/drained ({why})")
     }
 }

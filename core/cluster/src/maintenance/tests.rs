@@ -46,8 +46,8 @@ impl Daemon {
     fn command(&mut self, command: Command) {
         let changed = self.state.change_drain(
             &mut self.harness.at(0),
-            Requester::Client(RequestId(1)),
-            command,
+            (Requester::Client(RequestId(1)), command),
+            Reader::OPERATOR,
             &Peers::for_test(),
             &self.host,
             &mut Transport::for_test(),
@@ -57,11 +57,22 @@ impl Daemon {
 
     fn finish_write(&mut self) {
         let cx = &mut self.harness.at(1);
-        _ = self.state.drain_stored(cx, Ok(()), &mut Transport::for_test(), &mut Quorum::for_test());
+        _ = self.state.drain_stored(
+            cx,
+            Ok(()),
+            Reader::OPERATOR,
+            &mut Transport::for_test(),
+            &mut Quorum::for_test(),
+        );
     }
 
     fn poll(&mut self, seconds: u64) {
-        self.state.poll_stored_drain(&mut self.harness.at(seconds), &self.host, &mut Transport::for_test());
+        self.state.poll_stored_drain(
+            &mut self.harness.at(seconds),
+            &self.host,
+            Reader::OPERATOR,
+            &mut Transport::for_test(),
+        );
     }
 
     /// The writes that have begun since the last call.

@@ -287,9 +287,15 @@ impl Node {
             (Purpose::RemoveCopy(address), Done::Address(result)) => {
                 self.addresses.job_finished(cx, address, false, result);
             }
-            (Purpose::StoreDrain, Done::Written(result)) => self
-                .changes
-                .record(self.maintenance.drain_stored(cx, result, &mut self.transport, &mut self.quorum)),
+            (Purpose::StoreDrain, Done::Written(result)) => {
+                self.changes.record(self.maintenance.drain_stored(
+                    cx,
+                    result,
+                    self.settings.reader(),
+                    &mut self.transport,
+                    &mut self.quorum,
+                ))
+            }
             (Purpose::StorePauseVersion, Done::Written(result)) => {
                 self.maintenance.pause_version_stored(cx, result);
             }

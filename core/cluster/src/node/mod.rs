@@ -54,6 +54,7 @@ use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::machine::{DatagramPath, Deadline, Level};
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 use standin_leases::lists;
 use standin_leases::timing::Timing;
@@ -241,7 +242,7 @@ impl Node {
         self.pace.fence()
     }
 
-    pub(crate) fn fence_fallback(&self) -> Option<&str> {
+    pub(crate) fn fence_fallback(&self) -> Option<&Private> {
         self.pace.fallback_reason(&self.host, &self.settings)
     }
 

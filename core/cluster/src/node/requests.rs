@@ -19,7 +19,7 @@ use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
 use crate::changes::Changed;
 use crate::commands::reload::Outcome;
-use crate::commands::{OUTCOME_UNKNOWN, check_request, forward_timeout, renumbering};
+use crate::commands::{check_request, forward_timeout, outcome_unknown, renumbering};
 use crate::context::Context;
 use crate::health::checks::FirstRuns;
 use crate::maintenance::pause::Phase;
@@ -142,8 +142,8 @@ impl Node {
             Command::Drain { .. } | Command::DrainPersistently | Command::Undrain { .. } => {
                 self.changes.record(self.maintenance.change_drain(
                     cx,
-                    requester,
-                    command,
+                    (requester, command),
+                    self.settings.reader(),
                     &self.peers,
                     &self.host,
                     &mut self.transport,
@@ -167,9 +167,10 @@ impl Node {
         if self.settings.plants.has(Plant::UnpinForgetsTheGroup) {
             all.retain(|address| addresses.contains(address));
         }
-        let (is_meant, reason) = (|address| all.contains(&address), "`standin unpin` has cancelled the move");
-        self.commands.cancel_postponed_moves(cx, is_meant, reason, &mut self.transport);
-        self.cancel_moves(cx, is_meant, reason);
+        let is_meant = |address| all.contains(&address);
+        let reason = format!("{} has cancelled the move", self.settings.reader().command("unpin"));
+        self.commands.cancel_postponed_moves(cx, is_meant, &reason, &mut self.transport);
+        self.cancel_moves(cx, is_meant, &reason);
         all.iter().for_each(|address| self.own.unpin(*address));
         self.transport.reply(cx, requester, Ok(()));
     }
@@ -233,7 +234,8 @@ impl Node {
     /// The lease has ended. A move that went on with the next one would happen after its requester has given up.
     #[inline(never)]
     pub(super) fn moves_lapsed(&mut self, cx: &mut Context<'_>) {
-        let reason = format!("node {} has lost its lease; {OUTCOME_UNKNOWN}", self.settings.endpoint.ip());
+        let unknown = outcome_unknown(&self.settings);
+        let reason = format!("node {} has lost its lease; {unknown}", self.settings.endpoint.ip());
         self.commands.cancel_postponed_moves(cx, |_| true, &reason, &mut self.transport);
         self.cancel_moves(cx, |_| true, &reason);
         self.clock.lapse_ends = self.clock.grace_ends;
@@ -276,8 +278,8 @@ impl Node {
         for (id, request) in self.commands.poll_postponed_drains(cx, &overview!(self), &mut self.transport) {
             self.request(cx, id, request);
         }
-        self.commands.poll_forwarded(cx, &self.peers, &mut self.transport);
-        self.maintenance.poll_stored_drain(cx, &self.host, &mut self.transport);
+        self.commands.poll_forwarded(cx, &self.settings, &self.peers, &mut self.transport);
+        self.maintenance.poll_stored_drain(cx, &self.host, self.settings.reader(), &mut self.transport);
         self.poll_reload(cx);
         if self.assignment.poll_rollout(cx.now, &self.settings.config, &self.peers, &self.quorum) {
             self.moves.reloaded(cx.now, &self.settings.config);
@@ -335,6 +337,8 @@ impl Node {
                     .iter()
                     .for_each(|change| cx.notice(Notice::RestartNeeded { change: change.clone() }));
                 let host = core::mem::take(&mut config.host);
+                // The instance is fixed at the start, and is no change of the file.
+                config.host.instance.clone_from(&self.settings.config.host.instance);
                 needs_restart.extend(host.needs_restart);
                 if !host.is_edited && *config == self.settings.config {
                     self.addresses.accept_losses();
@@ -347,12 +351,14 @@ impl Node {
                 Response::Reloaded { errors: Vec::new(), needs_restart }
             }
             Outcome::Invalid(errors) => {
-                cx.notice(Notice::ReloadFailed { errors: errors.clone() });
+                cx.notice(Notice::ReloadFailed { errors: errors.clone(), can_be_forced: false });
                 Response::Reloaded { errors, needs_restart: Vec::new() }
             }
-            Outcome::Refused(reason) => {
-                cx.notice(Notice::ReloadFailed { errors: [reason.clone()].into() });
-                Response::Refused { reason }
+            Outcome::Refused(refusal) => {
+                let reader = self.settings.reader();
+                let errors = [refusal.describe("reload", reader)].into();
+                cx.notice(Notice::ReloadFailed { errors, can_be_forced: true });
+                return self.commands.refuse_reload(cx, &refusal, reader);
             }
         };
         self.commands.finish_reload(cx, &response);

@@ -345,7 +345,12 @@ mod tests {
     #[test]
     fn new_output_of_a_check_waits_but_a_new_result_does_not() {
         let details = |up, failure: &str| Details {
-            checks: [CheckStatus { up: Some(up), failure: failure.into(), ..CheckStatus::default() }].into(),
+            checks: [CheckStatus {
+                up: Some(up),
+                failure: crate::Failure::private(failure),
+                ..CheckStatus::default()
+            }]
+            .into(),
             ..Details::default()
         };
         let mut own = OwnReport::new(second(0));

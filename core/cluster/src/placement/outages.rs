@@ -226,8 +226,8 @@ impl LiveNode {
 }
 
 fn worst_link(details: &Details) -> Rank {
-    let problems = details.interfaces.iter().filter_map(|interface| interface.problem.clone());
-    problems.map(|problem| LinkProblem::from(problem).best_rank()).min().unwrap_or(Rank::Full)
+    let problems = details.interfaces.iter().filter_map(|interface| interface.problem.as_ref());
+    problems.map(LinkProblem::best_rank).min().unwrap_or(Rank::Full)
 }
 
 fn live_nodes(now: Instant, leases: &Leases, peers: &Peers, own: &Details) -> Vec<LiveNode> {

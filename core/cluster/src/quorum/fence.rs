@@ -10,6 +10,7 @@
 //!
 //! `node/inputs.rs` calls `follow_packet_fence`, and `node/settle.rs` calls `update_address_keeping`.
 
+use standin_base::private::Private;
 use standin_base::time::Duration;
 use standin_leases::Plant;
 
@@ -56,9 +57,13 @@ impl Pace {
     }
 
     /// Why the guard is used in place of the packet fence, if it is.
-    pub(crate) fn fallback_reason<'a>(&self, host: &'a HostFacts, settings: &Settings) -> Option<&'a str> {
+    pub(crate) fn fallback_reason<'a>(
+        &self,
+        host: &'a HostFacts,
+        settings: &Settings,
+    ) -> Option<&'a Private> {
         let has_fallen_back = self.fence == Fence::Guard && settings.wants_packet_fence();
-        if has_fallen_back { host.fence_failure.as_deref() } else { None }
+        if has_fallen_back { host.fence_failure.as_ref() } else { None }
     }
 
     /// Decides whether addresses stay on the host for a while after a lease ends. Their connections then survive if the
@@ -87,11 +92,11 @@ mod tests {
         let mut quorum = Quorum::for_test();
         let mut pace = Pace::new(&startup(), Fence::Packets);
 
-        for (failure, fence) in [(Some("detached"), Fence::Guard), (None, Fence::Packets)] {
-            let host = HostFacts { fence_failure: failure.map(Into::into), ..HostFacts::default() };
+        for (failure, fence) in [(Some(Private::new("detached")), Fence::Guard), (None, Fence::Packets)] {
+            let host = HostFacts { fence_failure: failure.clone(), ..HostFacts::default() };
             _ = pace.follow_packet_fence(&mut harness.at(1), &settings, &host, &peers, &mut quorum);
             assert_eq!(pace.fence(), fence);
-            assert_eq!(pace.fallback_reason(&host, &settings), failure);
+            assert_eq!(pace.fallback_reason(&host, &settings), failure.as_ref());
         }
     }
 }

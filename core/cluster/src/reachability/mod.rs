@@ -20,7 +20,6 @@
 //! with the replies to beacons, and `beacons/probing.rs` runs the probes.
 
 pub(crate) mod default_route;
-pub(crate) mod family;
 pub(crate) mod gateway;
 pub(crate) mod gateway_choice;
 pub(crate) mod gateway_reports;
@@ -28,3 +27,5 @@ pub(crate) mod own_addresses;
 pub(crate) mod relay;
 pub(crate) mod verdict;
 pub(crate) mod withholding;
+
+pub(crate) use standin_leases::addresses::family;

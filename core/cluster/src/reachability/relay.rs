@@ -93,14 +93,14 @@ mod tests {
     fn fresh_reports_are_passed_on_with_their_age_while_one_is_silent() {
         let mut relay = Relay::default();
         relay.hear(Instant::START, Member(1), Some(&VOUCHES));
-        assert_eq!(field(&relay, 0, 255), []);
+        assert_eq!(field(&relay, 0, 255), b"");
         relay.hear(Instant::START, Member(258), Some(&SILENT));
         let frozen = [16, 20, 1, 0, 4, 0, 21, 0, 192, 0, 2, 10, 2, 1, 2, 0, 25, 0, 192, 0, 2, 10];
         assert_eq!(field(&relay, 20, 255), frozen);
         assert!(relayed(&frozen).map(|(origin, _)| origin).eq([Member(1), Member(258)]));
-        assert_eq!(field(&relay, 500, 255), []);
+        assert_eq!(field(&relay, 500, 255), b"");
         relay.hear(Instant::START, Member(258), None);
-        assert_eq!(field(&relay, 20, 255), []);
+        assert_eq!(field(&relay, 20, 255), b"");
     }
 
     proptest! {

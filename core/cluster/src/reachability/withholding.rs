@@ -11,14 +11,13 @@ use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
+use super::verdict::LinkProblem;
 use crate::addresses::Addresses;
 use crate::api::config::AddressConfig;
 use crate::api::status::InterfaceStatus;
 use crate::host_facts::endpoint::Endpoint;
 use crate::settings::Settings;
 use crate::transport::wire::Details;
-
-const NO_LINK: &str = "has no link";
 
 impl Addresses {
     /// Makes a node whose endpoint has failed impaired: at first for all but the groups that it holds, and then for those too.
@@ -100,13 +99,17 @@ pub(crate) fn unreachable(config: &AddressConfig, details: &Details, lists: &Lis
 }
 
 /// One of these interfaces with its problem, if none of them works for an address.
-pub(crate) fn link_problem(address: IpAddr, names: &[String], details: &Details) -> Option<(String, String)> {
+pub(crate) fn link_problem(
+    address: IpAddr,
+    names: &[String],
+    details: &Details,
+) -> Option<(String, LinkProblem)> {
     let problem_of = |one: &InterfaceStatus| match one.verdict() {
         Some(verdict) if !verdict.affects(address) => None,
         _ => one.problem.clone(),
     };
     let interfaces = details.interfaces.iter().filter(|one| names.contains(&one.name));
     let best = interfaces.max_by_key(|one| (one.up, problem_of(one).is_none()))?;
-    let problem = if best.up { problem_of(best)? } else { NO_LINK.into() };
+    let problem = if best.up { problem_of(best)? } else { LinkProblem::NoLink };
     Some((best.name.clone(), problem))
 }

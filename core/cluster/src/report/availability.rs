@@ -1,12 +1,11 @@
 //! Whether the service behind an address works on its holder. The status and the history both follow this.
 
-use alloc::format;
 use core::net::IpAddr;
 
 use standin_leases::{Member, Plant};
 
 use super::Overview;
-use crate::api::service_types::ServiceOutage;
+use crate::api::service_types::{MissingService, ServiceOutage};
 use crate::transport::Transport;
 use crate::transport::wire::Details;
 
@@ -33,7 +32,7 @@ impl Overview<'_> {
             self.health.criteria().blocking(address, &details.checks).filter(|_| has_same_file())
         {
             return Some(ServiceOutage {
-                why: format!("check {} is down", check.name),
+                why: MissingService::CheckDown(check.name.clone()),
                 failed: true,
                 seconds: 0,
             });

@@ -1,12 +1,11 @@
 //! What keeps a node from serving an address.
 
-use alloc::format;
-use alloc::string::String;
 use core::net::IpAddr;
 
 use standin_base::time::Instant;
 use standin_leases::Member;
 use standin_leases::addresses::reason::Obstacle;
+use standin_leases::addresses::service_fault::ServiceFault;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 use standin_leases::timing::peer_silence;
@@ -100,16 +99,16 @@ impl Overview<'_> {
         })
     }
 
-    /// The required check that keeps an address from a node, in words.
-    pub(crate) fn failing_check(&self, view: &View<'_>, address: IpAddr) -> Option<String> {
+    /// The required check that keeps an address from a node.
+    pub(crate) fn failing_check(&self, view: &View<'_>, address: IpAddr) -> Option<ServiceFault> {
         let check = self.health.criteria().group_of(address)?.failing(&view.lists.checks)?;
-        let failure = view.failure_of(check).map(|failure| format!(": {failure}"));
-        Some(format!("check {check} is down{}", failure.unwrap_or_default()))
+        let failure = view.failure_of(check).cloned();
+        Some(ServiceFault::CheckDown { check: check.into(), serves_last: false, failure })
     }
 
-    /// The unit or holder's check that keeps an address from a node, in words.
-    pub(crate) fn failed_service(&self, view: &View<'_>, address: IpAddr) -> Option<String> {
-        self.addresses.services().describe_failure(address, &view.details()?.services)
+    /// The unit or holder's check that keeps an address from a node.
+    pub(crate) fn failed_service(&self, view: &View<'_>, address: IpAddr) -> Option<ServiceFault> {
+        self.addresses.services().fault(address, &view.details()?.services)
     }
 
     /// Whether the service of an address has failed on a node, lately or at its last start.

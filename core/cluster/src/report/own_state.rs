@@ -47,7 +47,7 @@ impl Overview<'_> {
                 .collect(),
             other_holders: self.host.other_holders.clone(),
             fence: Some(self.pace.fence()),
-            fence_fallback: self.pace.fallback_reason(self.host, self.settings).map(Into::into),
+            fence_fallback: self.pace.fallback_reason(self.host, self.settings).cloned(),
             unannounced: self.addresses.local().unannounced().collect(),
             silent_paths: transport.silent_paths(self.peers),
             claims: self.addresses.claim_failures(),
@@ -80,7 +80,7 @@ impl Overview<'_> {
                 .routes()
                 .withheld()
                 .next()
-                .map(|(_, why)| why.into())
+                .map(|(_, why)| why.clone())
                 .unwrap_or_default(),
         }
     }

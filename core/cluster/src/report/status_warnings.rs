@@ -112,7 +112,7 @@ impl Overview<'_> {
             warnings.extend(down.map(|view| Warning::CheckDown {
                 check: check.clone(),
                 node: view.name,
-                failure: view.failure_of(check).map(Into::into),
+                failure: view.failure_of(check).cloned(),
             }));
         }
         for node in &status.nodes {

@@ -1,13 +1,14 @@
 //! A node that is up, as this one knows it from its own state or from a peer's heartbeats and details.
 
-use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::time::Instant;
 use standin_leases::Member;
+use standin_leases::addresses::service_fault::ServiceFault;
 use standin_leases::lists::Lists;
 use standin_leases::message::Report;
 
@@ -16,7 +17,7 @@ use crate::api::control::Maintenance;
 use crate::api::node_flags::NodeFlags;
 use crate::api::service_types::RemarkKind;
 use crate::api::status::{CheckStatus, NodeName, NodeStatus, Problem};
-use crate::health::checks::describe_failure;
+use crate::health::checks::fault;
 use crate::health::criteria::result_of;
 use crate::transport::heartbeat::NodeState;
 use crate::transport::peers::Peer;
@@ -55,14 +56,14 @@ impl<'a> View<'a> {
         down.filter(|down| !down.is_empty())
     }
 
-    pub(super) fn failed_check(&self) -> Option<String> {
-        describe_failure(&self.checks())
+    pub(super) fn failed_check(&self) -> Option<ServiceFault> {
+        fault(&self.checks())
     }
 
     /// Why the last run of a check has failed, if that is known.
-    pub(super) fn failure_of(&self, check: &str) -> Option<&'a str> {
+    pub(super) fn failure_of(&self, check: &str) -> Option<&'a Failure> {
         let status = self.details()?.checks.iter().find(|one| one.name == check)?;
-        Some(status.failure.as_str()).filter(|failure| !failure.is_empty())
+        Some(&status.failure).filter(|failure| !failure.is_empty())
     }
 
     pub(super) fn cannot_run(&self, check: &str) -> bool {
@@ -83,7 +84,7 @@ impl<'a> View<'a> {
         if starting || stopping {
             return [if stopping { Problem::ShuttingDown } else { Problem::Starting }].into();
         }
-        let no_link = || self.without_link(None).map(|down| format!("no link on {}", down.join(", ")));
+        let no_link = || self.without_link(None).map(|interfaces| ServiceFault::NoLink { interfaces });
         let left =
             self.details.and_then(|(details, at)| Some(details.drain_left?.saturating_sub(now.since(at).0)));
         let seconds_left = left.map(|left| u32::try_from(left.div_ceil(1_000_000)).unwrap_or(u32::MAX));

@@ -11,6 +11,8 @@ use core::net::{IpAddr, SocketAddr};
 
 use standin_base::bytes::layout::{By, Form, layouts, numbers, variants};
 use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
+use standin_base::failure::Failure;
+use standin_base::private::Private;
 
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
@@ -19,6 +21,7 @@ use crate::api::host::FailedHook;
 use crate::api::service_types::{Remark, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
+use crate::reachability::verdict::LinkProblem;
 
 pub(crate) const MAGIC: [u8; 4] = *b"STDN";
 
@@ -58,13 +61,13 @@ pub(crate) struct Details {
     pub(crate) other_holders: Vec<OtherHolder>,
     /// The fence that it relies on, and why that is not the packet fence.
     pub(crate) fence: Option<Fence>,
-    pub(crate) fence_fallback: Option<String>,
+    pub(crate) fence_fallback: Option<Private>,
     /// The addresses that it withholds because its kernel has dropped their announcements.
     pub(crate) unannounced: Vec<IpAddr>,
     pub(crate) silent_paths: Vec<SilentPath>,
     /// The addresses that it withholds because their routes or rules have failed, and why for the first.
     pub(crate) unrouted: Vec<IpAddr>,
-    pub(crate) route_problem: String,
+    pub(crate) route_problem: Private,
     pub(crate) failed_checks: Vec<FailedCheck>,
     pub(crate) claims: Vec<ClaimFailure>,
     pub(crate) timing_misfit: Option<Misfit>,
@@ -91,7 +94,7 @@ pub(crate) struct Details {
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) readded: Vec<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) cannot_restart: Option<String>,
+    pub(crate) cannot_restart: Option<Private>,
     /// The addresses whose permits it has just lost, in ascending order.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) withdrawn: Vec<IpAddr>,
@@ -105,9 +108,9 @@ pub(crate) struct Details {
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) version: String,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) cannot_store: Option<String>,
+    pub(crate) cannot_store: Option<Private>,
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) recorder_stopped: Option<String>,
+    pub(crate) recorder_stopped: Option<Private>,
     /// The findings of `router_watch`. They stay encoded, so that nothing that places addresses can read them.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) router_watch: Vec<u8>,
@@ -115,7 +118,7 @@ pub(crate) struct Details {
     pub(crate) local_routes: Vec<IpAddr>,
     /// Why its `holder-endpoint` has not listened for some seconds.
     #[cfg_attr(feature = "serde", serde(default))]
-    pub(crate) endpoint_failure: Option<String>,
+    pub(crate) endpoint_failure: Option<Private>,
     /// The addresses that it serves although their last `verify` was unknown, and how many such results it has had.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) doubted_claims: Vec<IpAddr>,
@@ -177,7 +180,7 @@ pub(crate) struct ClaimFailure {
     pub(crate) address: IpAddr,
     /// The node has failed to take it, and leaves it to others.
     pub(crate) withheld: bool,
-    pub(crate) problem: String,
+    pub(crate) problem: Failure,
 }
 
 /// The last time that a check went down, in microseconds by the clock in the reporting node's heartbeats.
@@ -465,6 +468,36 @@ impl Form<String> for OnStream {
 
     fn take(&self, from: &mut Reader<'_>) -> Result<String, DecodeError> {
         Ok(String::from_utf8_lossy(from.counted_le()?).replace(char::is_control, "\u{fffd}"))
+    }
+}
+
+impl Form<Private> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, text: &Private) {
+        out.counted_le(text.for_operator().as_bytes());
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Private, DecodeError> {
+        Form::<String>::take(self, from).map(Private::new)
+    }
+}
+
+impl Form<Failure> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, failure: &Failure) {
+        self.put(out, &failure.encode());
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Failure, DecodeError> {
+        Form::<String>::take(self, from).map(|encoded| Failure::decode(&encoded))
+    }
+}
+
+impl Form<LinkProblem> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, problem: &LinkProblem) {
+        self.put(out, &String::from(problem.clone()));
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<LinkProblem, DecodeError> {
+        Form::<String>::take(self, from).map(LinkProblem::from)
     }
 }
 

@@ -1,13 +1,14 @@
 //! What a CTDB node knows of why a node cannot serve an address.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::ToString as _;
 use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 use standin_leases::addresses::history::Evidence;
 use standin_leases::addresses::reason::{self as shared, Obstacle};
+use standin_leases::addresses::service_fault::ServiceFault;
 
 use super::super::machine::{Ctdb, Offer};
 use super::super::notice::{By, FlagsCause, Notice};
@@ -19,8 +20,8 @@ use super::Reason;
 pub(super) struct Causes {
     /// Nodes that were seen to become unhealthy. Every other node has that flag too until it has been heard from.
     unhealthy: BTreeSet<Pnn>,
-    /// The health check of this node that failed last, in words.
-    pub(super) failed_check: Option<String>,
+    /// The health check of this node that failed last.
+    failed_check: Option<ServiceFault>,
     /// Who last drained this node.
     drained_by: Option<By>,
     majority_lost: bool,
@@ -53,7 +54,7 @@ impl Causes {
             }
             Notice::ScriptFailed { event: "monitor", script, .. }
             | Notice::ScriptHung { event: "monitor", script, .. } => {
-                self.failed_check = Some(alloc::format!("check {script} failed"));
+                self.failed_check = Some(ServiceFault::ScriptFailed { script: script.to_string() });
             }
             Notice::LeaseLost => self.majority_lost = true,
             Notice::LeaseTaken => self.majority_lost = false,

@@ -94,11 +94,6 @@ impl MoveLog {
         }
     }
 
-    /// A health check of this node has failed, in these words.
-    pub fn check_failed(&mut self, words: Box<str>) {
-        self.causes.failed_check = Some(words.into());
-    }
-
     /// Why this node is acquiring an address right now (`comes`), or releasing it.
     #[must_use]
     pub fn why_now(&self, now: Instant, machine: &Ctdb, address: IpAddr, comes: bool) -> Reason {

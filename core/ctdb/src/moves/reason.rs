@@ -4,9 +4,11 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use standin_base::reader::Reader;
 use standin_base::time::Instant;
 use standin_leases::Member;
 use standin_leases::addresses::reason::{self as shared, Obstacle};
+use standin_leases::addresses::service_fault::ServiceFault;
 
 use super::super::notice::By;
 use super::super::types::Pnn;
@@ -70,7 +72,7 @@ pub enum Unfit {
     /// A check fails there.
     Unhealthy {
         /// Which, and what it printed, if this node knows.
-        check: Option<Box<str>>,
+        check: Option<ServiceFault>,
     },
     /// None of the address' interfaces has a link there.
     NoLink {
@@ -94,10 +96,11 @@ pub trait Words {
 }
 
 impl Reason {
-    /// In words for people.
+    /// In words for an operator: the log and hooks. For other readers, resolve [`Self::to_shared`].
     #[must_use]
     pub fn told(&self, words: &dyn Words) -> String {
-        self.to_shared().describe(&|node| words.node(Pnn(node.0)), &|at| words.time(at))
+        let reason = self.to_shared().resolve(|node| words.node(Pnn(node.0)), |at| words.time(at));
+        reason.describe(Reader::OPERATOR)
     }
 
     /// `drained_by` is who last drained a node, if that is known.
@@ -121,7 +124,9 @@ impl Reason {
         }
     }
 
-    fn to_shared(&self) -> shared::Reason {
+    /// The same in the terms of `standin.toml` clusters, in which it can be stored.
+    #[must_use]
+    pub fn to_shared(&self) -> shared::Reason {
         match self.clone() {
             Self::Unfit(Pnn(node), unfit) => shared::Reason::Ineligible(Member(node), unfit.into_shared()),
             Self::ByHand => shared::Reason::Manual,
@@ -151,7 +156,7 @@ impl Unfit {
             }
             Obstacle::ShuttingDown => Self::Stopping,
             Obstacle::NoQuorum | Obstacle::PermitLost => Self::NoMajority,
-            Obstacle::Unhealthy { check } => Self::Unhealthy { check: check.map(Into::into) },
+            Obstacle::Unhealthy { check } => Self::Unhealthy { check },
             Obstacle::NoLink { interfaces } => {
                 Self::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
             }
@@ -179,7 +184,7 @@ impl Unfit {
             Self::Drained { .. } => Obstacle::Drained { from: None },
             Self::Stopping => Obstacle::ShuttingDown,
             Self::NoMajority => Obstacle::NoQuorum,
-            Self::Unhealthy { check } => Obstacle::Unhealthy { check: check.map(Into::into) },
+            Self::Unhealthy { check } => Obstacle::Unhealthy { check },
             Self::NoLink { interfaces } => {
                 Obstacle::NoLink { interfaces: interfaces.into_iter().map(Into::into).collect() }
             }

@@ -14,6 +14,8 @@
 //! | [`announce`] | when an address is announced to its neighbours |
 //! | `dropped` | what follows if the host's own kernel drops those announcements |
 //! | [`history`] | which address moved where, and for which [`reason`] |
+//! | [`service_fault`], [`link_problem`] | what a reason says about a check or unit, and about an interface |
+//! | `words` | all three as text for people |
 //!
 //! A *machine* is the state machine of one daemon: that of `core/cluster` or of `core/ctdb`. It owns the values defined here
 //! and calls them; they do no I/O. The *leader* is the elected node that gives each node its *assignment*, the addresses that
@@ -22,12 +24,16 @@
 pub mod announce;
 pub(crate) mod dropped;
 pub mod failback;
+pub mod family;
 pub mod history;
 pub mod kernel;
+pub mod link_problem;
 pub mod placement;
 pub mod reason;
 pub mod reconcile;
+pub mod service_fault;
 pub mod spread;
+mod words;
 
 use standin_base::time::Instant;
 

@@ -1,52 +1,68 @@
-//! Why addresses move: as values, as metric labels and in words.
+//! Why addresses move: as values, and as metric labels.
 //!
 //! The [history](super::history) gives each move a [`Reason`]. If the holder could no longer serve the address, that reason names
 //! the [`Obstacle`]. Reasons only explain a move afterwards; they do not cause one.
 //!
 //! The machines find the obstacles, in their implementations of `history::Evidence`. `label` is the value in a metric, which
-//! users' queries depend on, and `describe` is the text for people.
+//! users' queries depend on, and `words.rs` has the text for people.
+//!
+//! A machine knows a `Node` by its number, and a `Time` by its own clock. [`Reason::resolve`] replaces both with what keeps its
+//! meaning elsewhere. **The serialised names are a stored format.** The aliases are the names in the recordings of 0.8.0.
 //!
 //! A `Member` is a node's number. A *claim* asks a cloud provider to route an address to its holder. A *group* is a set of
 //! addresses that stay on one node. A *lease* lets a node serve at all, and a *permit* is a majority's reservation of one
 //! address for it.
 
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::time::Instant;
 
+use super::link_problem::LinkProblem;
+use super::service_fault::ServiceFault;
 use crate::Member;
 
 /// Why an address moved.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Reason {
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+pub enum Reason<Node = Member, Time = Instant> {
     /// This node held the address, and could no longer serve it.
-    Ineligible(Member, Obstacle),
+    #[cfg_attr(feature = "serde", serde(alias = "Ineligible"))]
+    Ineligible(Node, Obstacle<Node, Time>),
     /// An operator moved the address.
+    #[cfg_attr(feature = "serde", serde(alias = "Manual"))]
     Manual,
     /// The configuration was reloaded.
+    #[cfg_attr(feature = "serde", serde(alias = "Reloaded"))]
     Reloaded,
     /// The address failed back to this node, which has lately become eligible again.
-    Failback(Member),
+    #[cfg_attr(feature = "serde", serde(alias = "Failback"))]
+    Failback(Node),
     /// The address failed back to this node, which its configuration prefers, although the node has not been ineligible lately.
-    Preferred(Member),
+    #[cfg_attr(feature = "serde", serde(alias = "Preferred"))]
+    Preferred(Node),
     /// Addresses were rebalanced.
+    #[cfg_attr(feature = "serde", serde(alias = "Rebalanced"))]
     Rebalanced,
     /// The address was not served, and this node was the first that could serve it.
-    First(Member),
+    #[cfg_attr(feature = "serde", serde(alias = "First"))]
+    First(Node),
     /// This node released the address, and no other acquired it.
-    NotTaken(Member),
+    #[cfg_attr(feature = "serde", serde(alias = "NotTaken"))]
+    NotTaken(Node),
     /// The address had vanished from its interface, and was restored.
+    #[cfg_attr(feature = "serde", serde(alias = "Restored"))]
     Restored {
         /// The name of the interface.
         interface: String,
     },
     /// The holder had to claim the address at the provider again.
+    #[cfg_attr(feature = "serde", serde(alias = "Reclaimed"))]
     Reclaimed,
     /// The address moved to another interface of the same host.
+    #[cfg_attr(feature = "serde", serde(alias = "OtherInterface"))]
     OtherInterface {
         /// The former interface.
         from: String,
@@ -54,107 +70,209 @@ pub enum Reason {
         to: String,
     },
     /// The address moved while the recording node could not observe the cluster.
+    #[cfg_attr(feature = "serde", serde(alias = "Unobserved"))]
     Unobserved,
 }
 
 /// What keeps a node from serving an address.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Obstacle {
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "kebab-case"))]
+pub enum Obstacle<Node = Member, Time = Instant> {
     /// The node has left the cluster.
+    #[cfg_attr(feature = "serde", serde(alias = "Removed"))]
     Removed,
     /// The node is silent.
+    #[cfg_attr(feature = "serde", serde(alias = "Lost"))]
     Lost {
         /// When the node was last heard, if that is known.
-        heard: Option<Instant>,
+        heard: Option<Time>,
     },
     /// The node is banned.
+    #[cfg_attr(feature = "serde", serde(alias = "Banned"))]
     Banned,
     /// The node has been stopped with `ctdb stop`.
+    #[cfg_attr(feature = "serde", serde(alias = "Stopped"))]
     Stopped,
     /// An operator has drained the node.
+    #[cfg_attr(feature = "serde", serde(alias = "Drained"))]
     Drained {
         /// The other node on which the command was given, if that is known.
-        from: Option<Member>,
+        from: Option<Node>,
     },
     /// The node's daemon is shutting down.
+    #[cfg_attr(feature = "serde", serde(alias = "ShuttingDown"))]
     ShuttingDown,
     /// The node has no lease from a majority.
+    #[cfg_attr(feature = "serde", serde(alias = "NoQuorum"))]
     NoQuorum,
     /// A health check of the node fails.
+    #[cfg_attr(feature = "serde", serde(alias = "Unhealthy"))]
     Unhealthy {
         /// The failing check and its output, if they are known.
-        check: Option<String>,
+        check: Option<ServiceFault>,
     },
     /// No interface that the address may be on has a link.
+    #[cfg_attr(feature = "serde", serde(alias = "NoLink"))]
     NoLink {
         /// The names of those interfaces.
         interfaces: Vec<String>,
     },
-    /// A check that the address requires is down.
+    /// A check or unit that the address requires is down.
+    #[cfg_attr(feature = "serde", serde(alias = "CheckDown"))]
     CheckDown {
-        /// The check and its output.
-        check: String,
+        /// The check or unit, and its output.
+        check: ServiceFault,
     },
     /// Another node has the `best` score. The weighted checks that are `down` here are up there.
+    #[cfg_attr(feature = "serde", serde(alias = "LowerScore"))]
     LowerScore {
         /// This node's score.
         score: u8,
         /// The other node, and its score.
-        best: (Member, u8),
+        best: (Node, u8),
         /// The names of those checks.
         down: Vec<String>,
     },
     /// The node's kernel has refused the address.
+    #[cfg_attr(feature = "serde", serde(alias = "KernelRefused"))]
     KernelRefused,
     /// An event script has failed for the address.
+    #[cfg_attr(feature = "serde", serde(alias = "ScriptFailed"))]
     ScriptFailed,
     /// The node's own kernel drops the announcements of the address.
+    #[cfg_attr(feature = "serde", serde(alias = "AnnouncementsDropped"))]
     AnnouncementsDropped,
     /// A route or rule of the address could not be installed.
+    #[cfg_attr(feature = "serde", serde(alias = "RoutesFailed"))]
     RoutesFailed,
     /// The node's `holder-endpoint` does not listen, so a load balancer cannot find it.
+    #[cfg_attr(feature = "serde", serde(alias = "EndpointDown"))]
     EndpointDown,
     /// Clients cannot reach the address's interface.
+    #[cfg_attr(feature = "serde", serde(alias = "Unreachable"))]
     Unreachable {
         /// The name of the interface.
         interface: String,
-        /// What is wrong with the interface, worded to follow its name in a sentence.
-        problem: String,
+        /// What is wrong with the interface.
+        problem: LinkProblem,
     },
     /// The node has the address, but the provider has not confirmed that.
+    #[cfg_attr(feature = "serde", serde(alias = "Unclaimed"))]
     Unclaimed,
     /// The node could not claim an address at the provider.
+    #[cfg_attr(feature = "serde", serde(alias = "ClaimRefused"))]
     ClaimRefused {
         /// The address whose claim has failed: the one that moved, or another of its group.
         address: IpAddr,
         /// Why the claim has failed.
-        problem: String,
+        problem: Failure,
     },
     /// No majority of the voters has reserved the address for the node any more.
+    #[cfg_attr(feature = "serde", serde(alias = "PermitLost"))]
     PermitLost,
     /// The node does not offer the address, and has not said why.
+    #[cfg_attr(feature = "serde", serde(alias = "Unknown"))]
     Unknown,
 }
 
-impl Reason {
+/// The label `cause` of the metric that counts moves.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
+pub enum CauseLabel {
+    /// An operator has moved it.
+    ByHand,
+    /// The configuration was reloaded.
+    Reload,
+    /// A node could serve it, or could again.
+    NodeReady,
+    /// Addresses were rebalanced.
+    Spread,
+    /// It had vanished, and was restored.
+    PutBack,
+    /// It has moved within its host.
+    OtherInterface,
+    /// Its holder has left the cluster.
+    Removed,
+    /// Its holder was silent.
+    Lost,
+    /// Its holder had another key or node list.
+    Rejected,
+    /// Its holder was banned.
+    Banned,
+    /// Its holder was stopped with `ctdb stop`.
+    Stopped,
+    /// Its holder was drained.
+    Drained,
+    /// Its holder was shutting down.
+    Shutdown,
+    /// Its holder had no lease, or no permit.
+    NoMajority,
+    /// Its holder was unhealthy.
+    Unhealthy,
+    /// A check or unit of the address was down.
+    Check,
+    /// Another node had a higher score.
+    Score,
+    /// Clients could not reach its holder.
+    NoLink,
+    /// Its holder could not put it into service.
+    Refused,
+    /// Its claim at the provider was lost.
+    Claim,
+    /// The recording node does not know, or the label is one of a later release.
+    #[default]
+    #[cfg_attr(feature = "serde", serde(other))]
+    Unknown,
+}
+
+impl CauseLabel {
+    /// The value in the metric.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::ByHand => "by_hand",
+            Self::Reload => "reload",
+            Self::NodeReady => "node_ready",
+            Self::Spread => "spread",
+            Self::PutBack => "put_back",
+            Self::OtherInterface => "other_interface",
+            Self::Removed => "removed",
+            Self::Lost => "lost",
+            Self::Rejected => "rejected",
+            Self::Banned => "banned",
+            Self::Stopped => "stopped",
+            Self::Drained => "drained",
+            Self::Shutdown => "shutdown",
+            Self::NoMajority => "no_majority",
+            Self::Unhealthy => "unhealthy",
+            Self::Check => "check",
+            Self::Score => "score",
+            Self::NoLink => "no_link",
+            Self::Refused => "refused",
+            Self::Claim => "claim",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl<Node, Time> Reason<Node, Time> {
     /// The label `cause` of the metric that counts moves.
-    pub const fn label(&self) -> &'static str {
+    pub const fn label(&self) -> CauseLabel {
         match self {
             Self::Ineligible(_, obstacle) => obstacle.label(),
-            Self::Manual => "by_hand",
-            Self::Reloaded => "reload",
-            Self::Failback(_) | Self::Preferred(_) | Self::First(_) => "node_ready",
-            Self::Rebalanced => "spread",
-            Self::Restored { .. } => "put_back",
-            Self::Reclaimed => "claim",
-            Self::OtherInterface { .. } => "other_interface",
-            Self::NotTaken(_) | Self::Unobserved => "unknown",
+            Self::Manual => CauseLabel::ByHand,
+            Self::Reloaded => CauseLabel::Reload,
+            Self::Failback(_) | Self::Preferred(_) | Self::First(_) => CauseLabel::NodeReady,
+            Self::Rebalanced => CauseLabel::Spread,
+            Self::Restored { .. } => CauseLabel::PutBack,
+            Self::Reclaimed => CauseLabel::Claim,
+            Self::OtherInterface { .. } => CauseLabel::OtherInterface,
+            Self::NotTaken(_) | Self::Unobserved => CauseLabel::Unknown,
         }
     }
 
     /// The node that the reason names, if any, for `History::renumber`. Nodes inside an `Obstacle` are not included.
-    pub(crate) const fn node_mut(&mut self) -> Option<&mut Member> {
+    pub(crate) const fn node_mut(&mut self) -> Option<&mut Node> {
         if let Self::Ineligible(node, _)
         | Self::Failback(node)
         | Self::Preferred(node)
@@ -167,87 +285,128 @@ impl Reason {
         }
     }
 
-    /// The reason in words. The caller supplies `node` and `time`, which format a node and an instant.
-    pub fn describe(&self, node: &dyn Fn(Member) -> String, time: &dyn Fn(Instant) -> String) -> String {
+    /// The same reason, with its nodes and times in other terms.
+    pub fn resolve<N, T>(self, node: impl Fn(Node) -> N, time: impl Fn(Time) -> T) -> Reason<N, T> {
         match self {
-            Self::Ineligible(member, obstacle) => {
-                format!("{} {}", node(*member), obstacle.describe(node, time))
+            Self::Ineligible(holder, obstacle) => {
+                Reason::Ineligible(node(holder), obstacle.resolve(node, time))
             }
-            Self::Manual => "moved by hand".into(),
-            Self::Reloaded => "the configuration was reloaded".into(),
-            Self::Failback(member) => format!("{} can serve again", node(*member)),
-            Self::Preferred(member) => format!("it failed back to {}, which it prefers", node(*member)),
-            Self::Rebalanced => "addresses were rebalanced".into(),
-            Self::First(member) => format!("{} can serve it", node(*member)),
-            Self::NotTaken(member) => format!("{} released it, and no other node took it", node(*member)),
-            Self::Restored { interface } => format!("vanished from {interface}, and was restored"),
-            Self::Reclaimed => "had to be claimed at the provider again".into(),
-            Self::OtherInterface { from, to } => format!("moved from {from}, which had no link, to {to}"),
-            Self::Unobserved => "moved while the daemon on this node was not running".into(),
+            Self::Manual => Reason::Manual,
+            Self::Reloaded => Reason::Reloaded,
+            Self::Failback(to) => Reason::Failback(node(to)),
+            Self::Preferred(to) => Reason::Preferred(node(to)),
+            Self::Rebalanced => Reason::Rebalanced,
+            Self::First(to) => Reason::First(node(to)),
+            Self::NotTaken(from) => Reason::NotTaken(node(from)),
+            Self::Restored { interface } => Reason::Restored { interface },
+            Self::Reclaimed => Reason::Reclaimed,
+            Self::OtherInterface { from, to } => Reason::OtherInterface { from, to },
+            Self::Unobserved => Reason::Unobserved,
+        }
+    }
+
+    /// The value for a public file.
+    #[must_use]
+    pub fn withheld(self) -> Self {
+        if let Self::Ineligible(holder, obstacle) = self {
+            Self::Ineligible(holder, obstacle.withheld())
+        } else {
+            self
         }
     }
 }
 
-impl Obstacle {
+impl<Node, Time> Obstacle<Node, Time> {
     /// The label of a move that this obstacle has caused.
-    const fn label(&self) -> &'static str {
+    const fn label(&self) -> CauseLabel {
         match self {
-            Self::Removed => "removed",
-            Self::Lost { .. } => "lost",
-            Self::Banned => "banned",
-            Self::Stopped => "stopped",
-            Self::Drained { .. } => "drained",
-            Self::ShuttingDown => "shutdown",
-            Self::NoQuorum | Self::PermitLost => "no_majority",
-            Self::Unhealthy { .. } => "unhealthy",
-            Self::CheckDown { .. } => "check",
-            Self::LowerScore { .. } => "score",
-            Self::NoLink { .. } | Self::Unreachable { .. } => "no_link",
+            Self::Removed => CauseLabel::Removed,
+            Self::Lost { .. } => CauseLabel::Lost,
+            Self::Banned => CauseLabel::Banned,
+            Self::Stopped => CauseLabel::Stopped,
+            Self::Drained { .. } => CauseLabel::Drained,
+            Self::ShuttingDown => CauseLabel::Shutdown,
+            Self::NoQuorum | Self::PermitLost => CauseLabel::NoMajority,
+            Self::Unhealthy { .. } => CauseLabel::Unhealthy,
+            Self::CheckDown { .. } => CauseLabel::Check,
+            Self::LowerScore { .. } => CauseLabel::Score,
+            Self::NoLink { .. } | Self::Unreachable { .. } => CauseLabel::NoLink,
             Self::KernelRefused
             | Self::ScriptFailed
             | Self::AnnouncementsDropped
             | Self::ClaimRefused { .. }
             | Self::EndpointDown
-            | Self::RoutesFailed => "refused",
-            Self::Unclaimed => "claim",
-            Self::Unknown => "unknown",
+            | Self::RoutesFailed => CauseLabel::Refused,
+            Self::Unclaimed => CauseLabel::Claim,
+            Self::Unknown => CauseLabel::Unknown,
         }
     }
 
-    /// The obstacle in words that follow the name of its node.
-    fn describe(&self, node: &dyn Fn(Member) -> String, time: &dyn Fn(Instant) -> String) -> String {
+    /// The check or unit that is down, if that is the obstacle and is known.
+    pub const fn fault(&self) -> Option<&ServiceFault> {
+        if let Self::Unhealthy { check: Some(fault) } | Self::CheckDown { check: fault } = self {
+            Some(fault)
+        } else {
+            None
+        }
+    }
+
+    fn resolve<N, T>(self, node: impl Fn(Node) -> N, time: impl Fn(Time) -> T) -> Obstacle<N, T> {
         match self {
-            Self::Removed => "was removed".into(),
-            Self::Lost { heard: None } => "was lost".into(),
-            Self::Lost { heard: Some(heard) } => format!("was lost: last heard at {}", time(*heard)),
-            Self::Banned => "was banned after errors".into(),
-            Self::Stopped => "was stopped by hand".into(),
-            Self::Drained { from: Some(from) } => format!("was drained by a command on {}", node(*from)),
-            Self::Drained { from: None } => "was drained".into(),
-            Self::ShuttingDown => "was shutting down".into(),
-            Self::NoQuorum => "had lost the majority".into(),
-            Self::PermitLost => {
-                "had lost its permit: a majority of voters no longer reserved the address for it".into()
-            }
-            Self::Unhealthy { check: None } => "was unhealthy".into(),
-            Self::Unhealthy { check: Some(check) } => format!("was unhealthy: {check}"),
-            Self::NoLink { interfaces } => format!("had no link on {}", interfaces.join(", ")),
-            Self::CheckDown { check } => format!("could not serve it: {check}"),
+            Self::Lost { heard } => Obstacle::Lost { heard: heard.map(time) },
+            Self::Drained { from } => Obstacle::Drained { from: from.map(node) },
             Self::LowerScore { score, best: (other, best), down } => {
-                let down: Vec<_> = down.iter().map(|check| format!(", check {check} is down")).collect();
-                format!("had a lower score than {} ({score} against {best}{})", node(*other), down.concat())
+                Obstacle::LowerScore { score, best: (node(other), best), down }
             }
-            Self::KernelRefused => "could not add it to an interface: its kernel refused".into(),
-            Self::ScriptFailed => "could not serve it: an event script failed there".into(),
-            Self::AnnouncementsDropped => "could not announce it: its own kernel dropped the packets".into(),
-            Self::EndpointDown => "could not open the port of its `holder-endpoint`".into(),
-            Self::RoutesFailed => "could not install its routes or rules".into(),
-            Self::Unreachable { interface, problem } => {
-                format!("was cut off from clients: {interface} {problem}")
+            Self::Unhealthy { check } => Obstacle::Unhealthy { check },
+            Self::NoLink { interfaces } => Obstacle::NoLink { interfaces },
+            Self::CheckDown { check } => Obstacle::CheckDown { check },
+            Self::Unreachable { interface, problem } => Obstacle::Unreachable { interface, problem },
+            Self::ClaimRefused { address, problem } => Obstacle::ClaimRefused { address, problem },
+            Self::Removed => Obstacle::Removed,
+            Self::Banned => Obstacle::Banned,
+            Self::Stopped => Obstacle::Stopped,
+            Self::ShuttingDown => Obstacle::ShuttingDown,
+            Self::NoQuorum => Obstacle::NoQuorum,
+            Self::KernelRefused => Obstacle::KernelRefused,
+            Self::ScriptFailed => Obstacle::ScriptFailed,
+            Self::AnnouncementsDropped => Obstacle::AnnouncementsDropped,
+            Self::RoutesFailed => Obstacle::RoutesFailed,
+            Self::EndpointDown => Obstacle::EndpointDown,
+            Self::Unclaimed => Obstacle::Unclaimed,
+            Self::PermitLost => Obstacle::PermitLost,
+            Self::Unknown => Obstacle::Unknown,
+        }
+    }
+
+    /// The match has no wildcard, so that a new obstacle does not compile until it is sorted in here.
+    fn withheld(self) -> Self {
+        match self {
+            Self::Unhealthy { check } => {
+                Self::Unhealthy { check: check.as_ref().map(ServiceFault::withheld) }
             }
-            Self::Unclaimed => "had lost its claim at the provider".into(),
-            Self::ClaimRefused { address, problem } => format!("could not claim {address}: {problem}"),
-            Self::Unknown => "reported that it cannot serve it".into(),
+            Self::CheckDown { check } => Self::CheckDown { check: check.withheld() },
+            Self::ClaimRefused { address, problem } => {
+                Self::ClaimRefused { address, problem: problem.withheld() }
+            }
+            Self::Lost { .. }
+            | Self::Drained { .. }
+            | Self::LowerScore { .. }
+            | Self::NoLink { .. }
+            | Self::Unreachable { .. }
+            | Self::Removed
+            | Self::Banned
+            | Self::Stopped
+            | Self::ShuttingDown
+            | Self::NoQuorum
+            | Self::KernelRefused
+            | Self::ScriptFailed
+            | Self::AnnouncementsDropped
+            | Self::RoutesFailed
+            | Self::EndpointDown
+            | Self::Unclaimed
+            | Self::PermitLost
+            | Self::Unknown => self,
         }
     }
 }

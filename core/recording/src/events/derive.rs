@@ -12,6 +12,7 @@ use standin_leases::message::{Envelope, Message};
 use super::{Event, Logged, Outline, json_0_3};
 use crate::decisions::{logged, subject_digest};
 use crate::file::Part;
+use crate::mark::Mark;
 use crate::record::{Record, records};
 
 /// What a lease message begins with.
@@ -224,8 +225,8 @@ fn word(subject: &impl ToString) -> u64 {
 }
 
 /// A mark, which stands in for the reason of a move.
-pub(super) fn mark(cause: &str) -> Event {
-    let text = format!("marks an incident: {cause}");
+pub(super) fn mark(code: &str) -> Event {
+    let text = format!("marks an incident: {}", Mark::decode(code));
     Event::Logged(Logged { kind: "mark".into(), is_warning: true, text, ..Logged::default() }.into())
 }
 

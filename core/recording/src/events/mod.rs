@@ -19,10 +19,12 @@ use std::net::IpAddr;
 use miniz_oxide::deflate::compress_to_vec;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 use serde::{Deserialize, Serialize};
+use standin_cluster::Cause;
 
 use self::derive::Deriver;
 pub use self::observer::{Observer, annotate};
 use crate::file::Part;
+use crate::frozen_text;
 use crate::record::{Record, append, frames};
 
 /// The most addresses in [`Outline::scenario`].
@@ -73,6 +75,18 @@ pub enum Event {
     WasDown(String),
     /// The daemon has added an entry to its move history.
     Moved(Box<Move>),
+    /// The values behind the sentence of the [`Logged`] event just before. Releases up to 0.8.0 do not record them.
+    Explained(Explanation),
+}
+
+/// What an account needs to know of a log event, beyond its [`Logged`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "each variant's text covers its fields")]
+pub enum Explanation {
+    /// Whether the check that is down has timed out.
+    CheckDown { has_timed_out: bool },
+    /// The cause of a move, in the JSON of the stored history. Commands and their output are redacted.
+    Moved { cause: String },
 }
 
 /// An entry of the history that `standin why` prints.
@@ -138,6 +152,29 @@ pub struct Logged {
     pub nodes: Vec<IpAddr>,
     /// The check or interface that it is about, or the reason for a move.
     pub subject: String,
+}
+
+impl Logged {
+    /// Whether the check that it reports as down has timed out.
+    #[must_use]
+    pub fn has_timed_out(&self, explanation: Option<&Explanation>) -> bool {
+        match explanation {
+            Some(Explanation::CheckDown { has_timed_out }) => *has_timed_out,
+            Some(Explanation::Moved { .. }) | None => frozen_text::has_timed_out(self),
+        }
+    }
+
+    /// Words for the cause of the move that it reports. They have no time of day, since an account has its own timeline.
+    #[must_use]
+    pub fn describe_cause(&self, explanation: Option<&Explanation>) -> String {
+        if let Some(Explanation::Moved { cause }) = explanation
+            && let Ok(cause) = serde_json::from_str::<Cause>(cause)
+            && !matches!(cause, Cause::Stored(_))
+        {
+            return cause.without_last_heard().describe(standin_cluster::Reader::OPERATOR);
+        }
+        frozen_text::brief_reason(self).into()
+    }
 }
 
 /// The bytes that follow a record. Each event has its length, so that a reader can skip one that it does not know.
@@ -244,7 +281,7 @@ mod tests {
             Logged { kind: text("k"), nodes: vec![address], subject: text("s"), ..Logged::default() };
         let moved =
             Move { address, from: None, to: Some(address), unix_micros: 3, downtime: Some(7), at_most: true };
-        let all: [(Event, &[u8]); 17] = [
+        let all: [(Event, &[u8]); 19] = [
             (
                 Event::Configured(outline.into()),
                 b"\x01\0\t\t\t\t\x01\0\t\t\t\t\x01n\0\0\x01\x01c\x03\x04\x05\x06\x07\x01\x01k\x01v",
@@ -265,12 +302,30 @@ mod tests {
             (Event::WasDrained(address), &[0, 9, 9, 9, 9]),
             (Event::WasDown(text("c")), b"\x01c"),
             (Event::Moved(moved.into()), &[0, 9, 9, 9, 9, 0, 1, 0, 9, 9, 9, 9, 6, 1, 7, 1]),
+            (Event::Explained(Explanation::CheckDown { has_timed_out: true }), &[0, 1]),
+            (Event::Explained(Explanation::Moved { cause: text("{}") }), b"\x01\x02{}"),
         ];
-        for (kind, (event, fields)) in (0..).zip(all) {
+        for (kind, (event, fields)) in (0..=17).chain([17]).zip(all) {
             let (events, bytes) = (vec![event], [&[1, fields.len() as u8 + 1, kind][..], fields].concat());
             assert_eq!(encode(&events), bytes);
             assert_eq!(decode(&bytes), Some(events));
         }
+    }
+
+    #[test]
+    fn an_explanation_counts_and_not_the_sentence() {
+        let line = Logged { text: "check web is down: timed out".into(), ..Logged::default() };
+
+        assert!(!line.has_timed_out(Some(&Explanation::CheckDown { has_timed_out: false })));
+        assert!(Logged::default().has_timed_out(Some(&Explanation::CheckDown { has_timed_out: true })));
+    }
+
+    #[test]
+    fn a_cause_of_a_later_release_is_shown_by_its_sentence() {
+        let line = Logged { subject: "the rack was flooded".into(), ..Logged::default() };
+        let explanation = Explanation::Moved { cause: r#"{"kind":"flood"}"#.into() };
+
+        assert_eq!(line.describe_cause(Some(&explanation)), line.subject);
     }
 
     #[test]

@@ -8,10 +8,11 @@ use standin_base::host::{self, Placed};
 use standin_base::machine::{Effect, Input, Level, LinkInput, Noticed as _, Why};
 use standin_base::time::Instant;
 use standin_cluster::{
-    CheckStatus, Cluster, Config, Fact, Fence, Job, MoveRecord, MoveStage, Notice, Order, Request,
+    CheckStatus, Cluster, Config, Ending, Fact, Fence, Job, MoveRecord, MoveStage, Notice, Order, Reader,
+    Request,
 };
 
-use super::{Check, Event, Logged, Move, Outline, SCENARIO_ADDRESSES_MAX, encode};
+use super::{Check, Event, Explanation, Logged, Move, Outline, SCENARIO_ADDRESSES_MAX, encode};
 use crate::decisions;
 use crate::player::{Daemon, Given, Player};
 use crate::record::{Record, frames};
@@ -67,6 +68,7 @@ impl Observer {
                 events.push(configured(cluster));
             }
             events.push(Event::Logged(of_notice(notice, cluster.log_level(notice)).into()));
+            events.extend(explain(notice).map(Event::Explained));
         }
         self.poll(at, cluster, &mut events);
         events
@@ -204,12 +206,24 @@ fn of_notice(notice: &Notice, level: Level) -> Logged {
         | Notice::LinkDown { interface: name, .. }
         | Notice::InterfaceUnreachable { interface: name, .. } => logged.subject.clone_from(name),
         Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, .. } => {
-            (logged.addresses, logged.nodes, logged.subject) =
-                (addresses.clone(), vec![*from, *to], why.clone());
+            logged.addresses.clone_from(addresses);
+            logged.nodes = vec![*from, *to];
+            logged.subject = why.describe(Reader::OPERATOR);
         }
         _ => {}
     }
     logged
+}
+
+#[expect(clippy::wildcard_enum_match_arm, reason = "an account needs no more values of other notices")]
+fn explain(notice: &Notice) -> Option<Explanation> {
+    match notice {
+        Notice::CheckDown { failure, .. } | Notice::AddressCheckDown { failure, .. } => {
+            Some(Explanation::CheckDown { has_timed_out: failure.ending == Some(Ending::TimedOut) })
+        }
+        Notice::Moved { why, .. } => Some(Explanation::Moved { cause: serde_json::to_string(why).ok()? }),
+        _ => None,
+    }
 }
 
 /// Runs the machine on frames of this build, and returns those from the position `from` on with their events added.

@@ -24,7 +24,7 @@ pub(crate) mod trial;
 use std::path::Path;
 use std::time::Duration;
 
-use standin_cluster::{CommandEnd, Fact, Probe};
+use standin_cluster::{CommandEnd, Fact, Private, Probe};
 use tokio::sync::mpsc::UnboundedSender;
 
 use self::command::CommandRunner;
@@ -92,10 +92,10 @@ async fn within<T>(
 
 /// The probe got a negative answer. The reason may quote a server, so it is shortened and escaped.
 fn failed(why: impl ToString) -> CommandEnd {
-    CommandEnd::Failed(last_line(why.to_string().as_bytes()))
+    CommandEnd::Failed(Private::new(last_line(why.to_string().as_bytes())))
 }
 
 /// The probe could not ask.
 fn not_started(why: impl ToString) -> CommandEnd {
-    CommandEnd::NotStarted(why.to_string())
+    CommandEnd::NotStarted(Private::new(why.to_string()))
 }

@@ -11,14 +11,14 @@ use crate::config::file::servers::Url;
 use crate::config::file::sources::Sources;
 use crate::config::toml_value::{in_order, problem};
 use crate::os::launcher::Account;
+use crate::os::located_error::LocatedError;
 
 impl Sources {
     /// Looks for the users and CA files that this host's `own` checks need. Blocks.
-    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), String> {
+    pub(crate) fn check_requirements(&self, own: &ClusterFile) -> Result<(), LocatedError> {
         let runs = |name: &str| own.checks.iter().any(|check| check.name == name);
-        let unmet: Vec<_> =
-            self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err()).collect();
-        if unmet.is_empty() { Ok(()) } else { Err(unmet.join("\n")) }
+        let unmet = self.all().filter_map(|one| check_requirements(&one.path, &one.bytes, runs).err());
+        LocatedError::join(unmet).map_or(Ok(()), Err)
     }
 }
 
@@ -30,7 +30,7 @@ pub(super) fn check_requirements(
     path: &Path,
     bytes: &[u8],
     runs: impl Fn(&str) -> bool,
-) -> Result<(), String> {
+) -> Result<(), LocatedError> {
     let text = decode_strictly(bytes).unwrap_or_default();
     let (table, _) = DeTable::parse_recoverable(text);
     let Some(section) = table.get_ref().get("check") else { return Ok(()) };
@@ -39,7 +39,9 @@ pub(super) fn check_requirements(
         .iter()
         .filter(|check| check.get_ref().get("name").and_then(|it| it.get_ref().as_str()).is_none_or(&runs));
     let found = own.filter_map(|check| unmet(text, check.get_ref())).collect();
-    in_order(found).into_result(()).map_err(|problems| problems.render(&path.to_string_lossy(), bytes))
+    in_order(found)
+        .into_result(())
+        .map_err(|problems| LocatedError::of_problems(&path.to_string_lossy(), bytes, &problems))
 }
 
 fn unmet(text: &str, check: &DeValue<'_>) -> Option<Problem> {

@@ -48,7 +48,11 @@ fn probes_in(state: &Path) -> Probes {
 
 async fn result(probes: &Probes, options: &str, limit: Duration) -> String {
     let (end, line) = probes.run("it".into(), probe(options), limit).await;
-    format!("{end} {line}")
+    let failure = end.failure(&Private::default());
+    format!(
+        "{} {line}",
+        failure.map_or(PASSES.into(), |failure| failure.show(standin_cluster::Reader::OPERATOR))
+    )
 }
 
 async fn expect(options: &str, wanted: &str) {
@@ -415,7 +419,8 @@ fn bad_options_are_refused_once_with_line_and_cause() {
         (format!("{https} = '/etc/passwd'"), "f:5:11: /etc/passwd contains no certificate"),
         ("command = 'true'\nuser = 'root:no-such'".into(), "f:5:8: there is no group `no-such` here"),
     ] {
-        let found = check_requirements(Path::new("f"), file(&options).as_bytes(), |_| true).unwrap_err();
+        let found =
+            check_requirements(Path::new("f"), file(&options).as_bytes(), |_| true).unwrap_err().to_string();
         assert!(found.starts_with(wanted), "{found}");
     }
 }

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
-use standin_cluster::{CheckConfig, CommandEnd};
+use standin_cluster::{CheckConfig, CommandEnd, Private};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::sync::mpsc::unbounded_channel;
 use tokio::time::timeout;
@@ -102,17 +102,21 @@ async fn run(probes: &Probes, check: CheckConfig) -> (TrialEnd, Vec<IpAddr>) {
         probes.run(check.name, check.probe.clone(), limit),
         timeout(limit, network::resolved(&check.probe))
     );
-    let inability = end.inability(&output).unwrap_or_default();
+
+    let reader = instance::operator();
+    let output = Private::new(output);
+    let inability = end.inability(&output).unwrap_or_default().show(reader);
     let end = match (end, check.invert) {
-        (CommandEnd::NotStarted(why), _) if nix::unistd::geteuid().is_root() => TrialEnd::Unrunnable(why),
-        (CommandEnd::NotStarted(why), _) => TrialEnd::Unknown(format!("{why} (run this command as root)")),
+        (CommandEnd::NotStarted(_), _) if nix::unistd::geteuid().is_root() => TrialEnd::Unrunnable(inability),
+        (CommandEnd::NotStarted(_), _) => {
+            TrialEnd::Unknown(format!("{inability} (run this command as root)"))
+        }
         // The daemon inverts these statuses like any other.
         (_, true) if !inability.is_empty() => TrialEnd::Unknown(inability),
         (_, false) if !inability.is_empty() => TrialEnd::Unrunnable(inability),
         (CommandEnd::Exited(0), true) => TrialEnd::Failed("it succeeds, and has `invert`".into()),
         (CommandEnd::Exited(0), false) | (_, true) => TrialEnd::Passed,
-        (end, false) if output.is_empty() => TrialEnd::Failed(end.to_string()),
-        (end, false) => TrialEnd::Failed(format!("{end}: {output}")),
+        (end, false) => TrialEnd::Failed(end.failure(&output).unwrap_or_default().show(reader)),
     };
     (end, targets.unwrap_or_default())
 }

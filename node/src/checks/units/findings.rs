@@ -13,16 +13,17 @@ use standin_cluster::{Config, UnitState};
 use super::leftovers::{Listed, socket_services};
 use super::properties::{self, SHOW};
 use super::{QUERY_TIMEOUT, SHOWN_AT_ONCE, related, systemctl, unknown_parts};
+use crate::config::file::finding::Finding;
 use crate::config::{ClusterFile, ListedUnit};
 use crate::os::launcher::Launcher;
 
 const ADD_A_CHECK: &str = "add a check with `only-on-holder = true`";
 
-/// Errors and warnings begin with their line.
+/// What is wrong with the units, and how each would be watched.
 #[derive(Debug, Default)]
 pub(crate) struct UnitFindings {
-    pub(crate) errors: Vec<String>,
-    pub(crate) warnings: Vec<String>,
+    pub(crate) errors: Vec<Finding>,
+    pub(crate) warnings: Vec<Finding>,
     pub(crate) units: Vec<WatchedUnit>,
 }
 
@@ -168,11 +169,12 @@ impl ClusterFile {
             if Path::new("/run/systemd/system").exists() {
                 found
                     .warnings
-                    .push(format!("{first}: `systemctl show` fails, so the units were not checked"));
+                    .push(Finding::new(*first, "`systemctl show` fails, so the units were not checked"));
             } else {
-                found.errors.push(format!(
-                    "{first}: `units` needs systemd, which does not run on this host (expected `address-up` and \
-                     `address-down` instead)"
+                found.errors.push(Finding::new(
+                    *first,
+                    "`units` needs systemd, which does not run on this host (expected `address-up` and \
+                     `address-down` instead)",
                 ));
             }
             return found;
@@ -180,7 +182,7 @@ impl ClusterFile {
         if show_related(launcher, &names, &mut answers).is_none() {
             found
                 .warnings
-                .push(format!("{first}: `systemctl show` fails, so the units were checked only in part"));
+                .push(Finding::new(*first, "`systemctl show` fails, so the units were checked only in part"));
         }
         let (unchecked, listed) = (unchecked_units(&config), Listed::new(&names, &answers));
         for ListedUnit { name, line } in units {
@@ -188,26 +190,25 @@ impl ClusterFile {
             if let UnitState::Unavailable(why) = service.unit.state()
                 && is_new(name)
             {
-                found.errors.push(format!(
-                    "{line}: unit {name} cannot be started: {why} (expected a unit that is installed on this host)"
-                ));
+                found.errors.push(Finding::new(*line, format!("unit {name} cannot be started: {why} (expected a unit that is installed on this host)")));
                 continue;
             }
             if service.unit.is_enabled() {
-                found.warnings.push(format!(
-                    "{line}: unit {name} starts at boot, without its address (run `systemctl disable {name}`)"
+                found.warnings.push(Finding::new(
+                    *line,
+                    format!(
+                        "unit {name} starts at boot, without its address (run `systemctl disable {name}`)"
+                    ),
                 ));
             }
             let blind_spot = service.blind_spot().filter(|_| unchecked.contains(name));
             if let Some(BlindSpot::StaysActive(unit)) = blind_spot {
-                found.warnings.push(format!(
-                    "{line}: unit {unit} stays active when its processes die, so its address would not move (run \
-                     `systemctl edit {unit}` and set `RemainAfterExit=no` under `[Service]`, or {ADD_A_CHECK})"
-                ));
+                found.warnings.push(Finding::new(*line, format!("unit {unit} stays active when its processes die, so its address would not move (run \
+                     `systemctl edit {unit}` and set `RemainAfterExit=no` under `[Service]`, or {ADD_A_CHECK})")));
             }
             let related = related(&service, &names, &answers).ok();
             let leftovers = related.iter().flat_map(|it| listed.warnings(&service, it));
-            found.warnings.extend(leftovers.map(|text| format!("{line}: {text}")));
+            found.warnings.extend(leftovers.map(|text| Finding::new(*line, text)));
             found.units.push(WatchedUnit::new(
                 name,
                 &service,

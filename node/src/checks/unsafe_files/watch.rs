@@ -9,13 +9,14 @@ use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use standin_cluster::Status;
+use standin_cluster::{Private, Status};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 
 use super::{Executables, of_daemon};
 use crate::config::ClusterFile;
 use crate::os::blocking::on_file;
+use crate::os::instance;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -73,8 +74,11 @@ impl UnsafeFiles {
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
             own.unsafe_files = match &self.0.borrow().findings[..] {
                 [] => None,
-                [only] => Some(only.clone()),
-                [first, more @ ..] => Some(format!("{first}; `standin check` shows {} more", more.len())),
+                [only] => Some(Private::new(only)),
+                [first, more @ ..] => {
+                    let check = instance::command("check");
+                    Some(Private::new(format!("{first}; {check} shows {} more", more.len())))
+                }
             };
         }
     }

@@ -8,6 +8,7 @@ use standin_cluster::Status;
 use super::hosts::Hosts;
 use super::plan::Goal;
 use super::protocol::Request;
+use crate::os::instance;
 use crate::report::protection::{lacks_beacons, never_passed};
 
 /// The daemons decide after five seconds.
@@ -28,7 +29,7 @@ pub(super) fn find_problem(goal: &Goal, hosts: &mut Hosts) -> Option<String> {
                 continue;
             };
             if let Some(problem) = never_passed(&status) {
-                return Some(format!("{}: {problem}", hosts.name(*node)));
+                return Some(format!("{}: {}", hosts.name(*node), problem.describe(instance::operator())));
             }
             is_undecided |= lacks_beacons(&status);
         }

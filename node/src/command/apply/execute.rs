@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_cluster::{PeerKey, Status};
+use standin_cluster::{PeerKey, Status, Suggested};
 
 use super::copies::Copies;
 use super::extras::Extras;
@@ -129,11 +129,8 @@ impl Execution<'_> {
                 let refusal = self
                     .install(*node, content, (extras, self.copies.is_private), reload)
                     .map_err(Stop::Failed)?;
-                let with_flag =
-                    |why: String| why.replace("`standin reload --force`", "`standin apply --force`");
-                return refusal.map_or(Ok(()), |why| {
-                    Err(Stop::Refused(format!("{}: {}", self.hosts.name(*node), with_flag(why))))
-                });
+                return refusal
+                    .map_or(Ok(()), |why| Err(Stop::Refused(format!("{}: {why}", self.hosts.name(*node)))));
             }
             Step::Start { node, forgets_list } => {
                 self.hosts.ask(*node, &Request::Start { forget_list: *forgets_list })
@@ -175,7 +172,8 @@ impl Execution<'_> {
                     let name = self.hosts.name(*node);
                     let seconds = CHANGE_TIMEOUT.as_secs();
                     return Err(format!(
-                        "{name} is not that far after {seconds} s: `standin status` there shows why"
+                        "{name} is not that far after {seconds} s: {} there shows why",
+                        Suggested::elsewhere("status")
                     ));
                 }
                 sleep(POLL_INTERVAL);

@@ -247,7 +247,7 @@ fn committed_list() -> Result<Option<String>, String> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         file => file.map_err(at(&path))?,
     };
-    let list = node_list_file::open(&file, &[]).map_err(instance::in_message)?;
+    let list = node_list_file::open(&file, &[]).map_err(|damage| damage.describe(instance::operator()))?;
     Ok(list.is_committed().then(|| String::from_utf8_lossy_owned(file)))
 }
 

@@ -119,9 +119,10 @@ impl Hosts {
             && arguments.ssh.is_empty()
             && file.nodes.len() > 1
         {
-            table::item(
-                "Note: under sudo, ssh logs in as root. To use your own login, run `standin apply` without sudo.",
-            );
+            table::item(format!(
+                "Note: under sudo, ssh logs in as root. To use your own login, run {} without sudo.",
+                instance::command("apply")
+            ));
         }
         let ignored = hosts.ignored(arguments, file)?;
         let mut failures = Vec::new();

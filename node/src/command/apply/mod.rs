@@ -39,7 +39,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_cluster::Status;
+use standin_cluster::{Level, Status};
 
 use self::copies::Copies;
 use self::execute::Execution;
@@ -55,9 +55,9 @@ use super::failure::{Failure, Outcome, well_if};
 use super::{table, terminal};
 use crate::config::ClusterFile;
 use crate::config::words::joined;
-use crate::os::instance::Instance;
+use crate::os::instance::{self, Instance};
 use crate::os::privileges;
-use crate::report::verdict::Level;
+
 use crate::runtime::cluster_key::key_file;
 
 /// How long the cluster may take to become healthy before its verdict is shown.
@@ -127,7 +127,10 @@ fn pair<E: ToString>(
 /// `has_other_flags`: `--json` or `--socket` was given.
 pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     if has_other_flags {
-        return Err(Failure::usage("`standin apply` takes neither `--json` nor `--socket`"));
+        return Err(Failure::usage(format!(
+            "{} takes neither `--json` nor `--socket`",
+            instance::command("apply")
+        )));
     }
     privileges::forbid_core_dumps();
     let printable = |Failure { status, what }| Failure {
@@ -353,12 +356,12 @@ fn print_verdict(goal: &Goal, hosts: &mut Hosts) -> Option<Level> {
     while let Some(status) =
         nodes.iter().find_map(|node| hosts.session(*node).ask::<Option<Status>>(&Request::Status).ok()?)
     {
-        let level = Level::of(&status);
+        let level = status.level();
         let is_settled = matches!(level, Level::Healthy | Level::Maintenance);
         if is_settled || start.elapsed() >= SETTLE_TIMEOUT {
             super::status::print_verdict(&status);
             if !is_settled {
-                table::say("`standin status` shows more.");
+                table::say(format!("{} shows more.", instance::command("status")));
             }
             return Some(level);
         }
@@ -373,9 +376,11 @@ fn print_left_out(goal: &Goal, plan: &Plan, hosts: &Hosts) {
         let is_started =
             plan.steps.iter().any(|step| matches!(step, Step::Start { node: it, .. } if it == node));
         let advice = match (hosts.survey.hosts.get(node), plan.leaving.contains(node)) {
-            (None, true) => "is not stopped: disable Standin there before you connect it again",
-            (None, false) => "is skipped: run `standin apply` again when it is back",
-            (Some(host), false) if !host.runs() && !is_started => "has a stopped daemon, which stays stopped",
+            (None, true) => "is not stopped: disable Standin there before you connect it again".to_owned(),
+            (None, false) => format!("is skipped: run {} again when it is back", instance::command("apply")),
+            (Some(host), false) if !host.runs() && !is_started => {
+                "has a stopped daemon, which stays stopped".to_owned()
+            }
             (Some(_), _) => continue,
         };
         table::item(format_args!("Note: {} {advice}.", hosts.name(*node)));

@@ -13,6 +13,7 @@ use super::files::Files;
 use super::protocol::{HostState, Unfinished};
 use super::survey::Survey;
 use crate::config::ClusterFile;
+use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
 /// What the operator wants.
@@ -178,7 +179,8 @@ fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
             }
             Some(host) if host.node_list.is_some() => {
                 return Err(format!(
-                    "{name} has the node list of an earlier cluster: remove /var/lib/standin/nodes there"
+                    "{name} has the node list of an earlier cluster: remove {}/nodes there",
+                    instance::operator().state_directory()
                 ));
             }
             Some(_) => {}
@@ -193,9 +195,11 @@ fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
 fn require_quorum(survey: &Survey) -> Result<(), String> {
     match survey.hosts.values().any(HostState::has_quorum) {
         true => Ok(()),
-        false => Err("nodes can only join or leave a cluster that has a quorum: start its daemons, or see \
-                      `standin force-quorum --help`"
-            .into()),
+        false => Err(format!(
+            "nodes can only join or leave a cluster that has a quorum: start its daemons, or see \
+                      {}",
+            instance::command("force-quorum --help")
+        )),
     }
 }
 

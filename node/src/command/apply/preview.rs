@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use similar::TextDiff;
 
+use standin_cluster::Suggested;
+
 use super::copies::{Copies, Difference};
 use super::extras::NOTIFY_SETTINGS;
 use super::files::{Files, text_of};
@@ -19,6 +21,7 @@ use super::script_store::SIZE_MAX;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::table;
 use crate::command::terminal::{Colour, confirm, paint};
+use crate::os::instance;
 
 /// The most moves that are listed.
 const MOVES_SHOWN: usize = 20;
@@ -169,8 +172,9 @@ fn print_newer(goal: &Goal, hosts: &Hosts) {
     }
     if !newer.is_empty() {
         let text = format!(
-            "{} has newer files than this host. To keep those, run `standin apply` there instead.",
-            hosts.names(newer)
+            "{} has newer files than this host. To keep those, run {apply} there instead.",
+            hosts.names(newer),
+            apply = Suggested::elsewhere("apply")
         );
         table::labelled("Warning", Colour::Yellow, text);
     }
@@ -194,8 +198,9 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
             }
             Difference::LaterScript { name, theirs, ours } => {
                 warn(format!(
-                    "{name} is newer on {on}, and is kept. To spread it, run `standin apply` there. To replace it as follows, add \
-                     `--replace-script {name}`:"
+                    "{name} is newer on {on}, and is kept. To spread it, run {} there. To replace it as follows, add \
+                     `--replace-script {name}`:",
+                    Suggested::elsewhere("apply")
                 ));
                 theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
             }
@@ -292,7 +297,9 @@ pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
         ));
     }
     for (node, Tried { name, failure, .. }) in &forecast.failing_holders {
-        let why = failure.as_deref().unwrap_or("`standin check --run-checks` there says why");
+        let why = failure
+            .clone()
+            .unwrap_or_else(|| format!("{} there says why", Suggested::elsewhere("check --run-checks")));
         let text = format!("on {}: check {name}: fails on the holder: {why}", hosts.name(*node));
         table::labelled("Warning", Colour::Yellow, printable(&text));
     }
@@ -301,7 +308,8 @@ pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
         table::item(format_args!("Unit {unit} stops on {}.", hosts.name(*node)));
     }
     for Move { address, from, to, waits_for_resume } in moves.iter().take(MOVES_SHOWN) {
-        let wait = if *waits_for_resume { " after `standin resume`" } else { "" };
+        let wait =
+            if *waits_for_resume { format!(" after {}", instance::command("resume")) } else { String::new() };
         table::item(match (*from, *to) {
             (None, to) => format!("{address} is new, and goes to {}.", name(to.flatten())),
             (Some(from), None) => format!("{address} is removed from {}.", name(from)),

@@ -8,7 +8,8 @@ use standin_leases::node_list::NodeList;
 use standin_leases::node_list_file;
 
 use super::protocol::HostState;
-use crate::checks::next_start::KEY_REPLACED;
+use crate::checks::next_start::Hindrance;
+use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
 /// The hosts that have answered.
@@ -33,7 +34,7 @@ impl HostState {
         let obstacle = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref());
         self.keys.is_empty()
             || self.runs_without_key()
-            || obstacle.is_some_and(|why| why.contains(KEY_REPLACED))
+            || matches!(obstacle.and_then(Hindrance::decode), Some(Hindrance::KeyReplaced { .. }))
     }
 
     /// Only a daemon of 0.8.0 can.
@@ -57,7 +58,9 @@ impl HostState {
     /// Why its daemon would refuse the stored list. A host with 0.8.0 sends even one that is cut short.
     fn list_damage(&self) -> Option<String> {
         let configured = self.on_disk.parse(&self.config_file).map(|file| file.nodes).unwrap_or_default();
-        node_list_file::open(self.node_list.as_ref()?.as_bytes(), &configured).err()
+        node_list_file::open(self.node_list.as_ref()?.as_bytes(), &configured)
+            .err()
+            .map(|damage| damage.describe(instance::operator()))
     }
 
     /// When its cluster was founded, which identifies that.
@@ -151,8 +154,9 @@ impl Survey {
             true if stays => format!(
                 "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
                  command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
-                 only been started with a key of its own, stop its daemon, delete /var/lib/standin/nodes there, and run \
-                 this again. {other_login}"
+                 only been started with a key of its own, stop its daemon, delete {}/nodes there, and run \
+                 this again. {other_login}",
+                instance::operator().state_directory()
             ),
             true => {
                 format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")

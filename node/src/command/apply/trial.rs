@@ -14,7 +14,7 @@ use super::files::{Files, MAIN};
 use super::protocol::{Findings, Trial, Tried};
 use super::staging::{Staging, at, create_directory};
 use crate::checks::programs::is_plain;
-use crate::command::preflight::{self, Kind, Scope};
+use crate::command::preflight::{self, Finding, Kind, Scope};
 use crate::command::services;
 use crate::config::sources;
 use crate::os::{instance, systemd};
@@ -68,8 +68,9 @@ pub(super) fn check(
     let installed: Vec<_> =
         present.iter().flat_map(|file| &file.addresses).map(|one| one.public.address).collect();
     let examine = |main: &Path, also_run: &[String], expected: &[Kind]| {
-        preflight::run(
+        preflight::run_on_copy(
             main,
+            disk.config_file(),
             Scope::Host {
                 socket: Some(socket),
                 run_commands: false,
@@ -80,33 +81,34 @@ pub(super) fn check(
         )
     };
     let found = examine(&copy.main, &trial.commands, &expected);
-    let in_place = |text: String| copy.in_message(&text, disk.config_file());
+    let mut errors = copy.with_real_scripts(found.wrong);
+    let mut warnings = copy.with_real_scripts(found.warnings);
+    // A reload refuses these even if they are not new.
+    let is_safe = found.unsafe_files.is_empty();
+    errors.extend(copy.with_real_scripts(found.unsafe_files));
+
+    if is_safe && status.is_some() && !errors.is_empty() {
+        // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
+        // A fallback on the guard stays an error, until the file consents to it.
+        let known = examine(&instance::run_directory().join(IN_FORCE), &[], &[Kind::FenceFallback]).wrong;
+        warnings.extend(errors.extract_if(.., |error| known.iter().any(|old| old.what == error.what)));
+    }
+
+    let checks = found.checks.into_iter().map(|check| Tried {
+        name: check.name,
+        up: check.passed,
+        failure: check.failure.map(|output| copy.real_scripts_in(output)),
+    });
     let mut findings = Findings {
-        errors: found.wrong.into_iter().map(in_place).collect(),
-        warnings: found.warnings.into_iter().map(in_place).collect(),
-        checks: found
-            .checks
-            .into_iter()
-            .map(|check| Tried { name: check.name, up: check.passed, failure: check.failure.map(in_place) })
-            .collect(),
+        errors: errors.iter().map(ToString::to_string).collect(),
+        warnings: warnings.iter().map(ToString::to_string).collect(),
+        checks: checks.collect(),
         ..Findings::default()
     };
-    // A reload refuses these even if they are not new.
-    if !found.unsafe_files.is_empty() {
-        findings.errors.extend(found.unsafe_files.into_iter().map(in_place));
-        return Ok(findings);
+    if is_safe && let Some(status) = status {
+        findings.restarts = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
+        findings.running_units = services::running_new_units(status, &file.to_config());
     }
-    let Some(status) = status else { return Ok(findings) };
-    if !findings.errors.is_empty() {
-        // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
-        let cause = |error: &str| error.split_once(": ").map_or(error, |(_, cause)| cause).to_owned();
-        // A fallback on the guard stays an error, until the file consents to it.
-        let active = examine(&instance::run_directory().join(IN_FORCE), &[], &[Kind::FenceFallback]);
-        let known: Vec<_> = active.wrong.iter().map(|error| cause(error)).collect();
-        findings.warnings.extend(findings.errors.extract_if(.., |error| known.contains(&cause(error))));
-    }
-    findings.restarts = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
-    findings.running_units = services::running_new_units(status, &file.to_config());
     Ok(findings)
 }
 
@@ -142,17 +144,17 @@ impl Copy {
         Ok(copy)
     }
 
-    /// Replaces its paths in a message by those beside the real main file.
-    fn in_message(&self, text: &str, real: &Path) -> String {
-        let text = self
-            .scripts
-            .iter()
-            .fold(text.to_owned(), |text, (name, temporary)| text.replace(temporary, name));
-        let text = text.replace(&*self.main.to_string_lossy(), &real.to_string_lossy());
-        text.replace(
-            &*sources::directory(&self.main).to_string_lossy(),
-            &sources::directory(real).to_string_lossy(),
-        )
+    /// Undoes the renaming of scripts in a text that may quote a command or its output. That depends on no wording: it
+    /// looks only for the temporary paths.
+    fn real_scripts_in(&self, text: String) -> String {
+        self.scripts.iter().fold(text, |text, (name, temporary)| text.replace(temporary, name))
+    }
+
+    fn with_real_scripts(&self, findings: Vec<Finding>) -> Vec<Finding> {
+        findings
+            .into_iter()
+            .map(|finding| Finding { what: self.real_scripts_in(finding.what), ..finding })
+            .collect()
     }
 }
 

@@ -57,7 +57,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
     let mut findings = preflight::run(path, scope);
     if restart && !unsafe_files::is_first_start() {
         for finding in &findings.unsafe_files {
-            table::error(finding);
+            table::error(&finding.to_string());
         }
         findings.warnings.append(&mut findings.unsafe_files);
     } else {
@@ -95,7 +95,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         }
         table::print_json(object);
     } else {
-        for line in wrong {
+        for line in wrong.iter().map(ToString::to_string) {
             // An indented line is a command to copy, or quotes the file.
             if line.starts_with(' ') { table::say(line) } else { table::sentence(line) }
         }

@@ -13,6 +13,7 @@ use crate::command::client::Client;
 use crate::command::failure::{Failure, Outcome, well_if};
 use crate::command::table;
 use crate::net::neighbours::router_probe::{self, Doubt, Finding, Verdict};
+use crate::os::instance;
 
 /// Tests the addresses that this host holds, or `only` one of them.
 pub(super) fn check(only: Option<IpAddr>, socket: Option<&Path>, as_json: bool) -> Outcome {
@@ -48,7 +49,8 @@ fn why_nothing_to_test(status: &Status, only: Option<IpAddr>) -> String {
     let what = match only {
         Some(address) if status.address(address).is_none() => {
             return format!(
-                "{address} is not a floating address.\nNext step: `standin addresses` lists them."
+                "{address} is not a floating address.\nNext step: {} lists them.",
+                instance::command("addresses")
             );
         }
         Some(address) => format!("this host does not hold {address}"),
@@ -56,7 +58,7 @@ fn why_nothing_to_test(status: &Status, only: Option<IpAddr>) -> String {
     };
     let meant = status.addresses.iter().filter(|one| only.is_none_or(|only| only == one.address));
     let Some(holder) = meant.clone().find_map(|one| status.node(one.node?)) else {
-        return format!("{what}, and no other does.\nNext step: `standin status` shows why.");
+        return format!("{what}, and no other does.\nNext step: {} shows why.", instance::command("status"));
     };
     let there = meant.filter(|one| one.node == Some(holder.number)).map(|one| one.address);
     let (name, there) = (holder.name(), summarise(there).unwrap_or_default());

@@ -9,6 +9,7 @@ use crate::command::table;
 use crate::command::terminal::Colour;
 use crate::config::words::joined;
 use crate::net::neighbours::router_probe::{ADDRESSES_MAX, Delivery, Doubt, Finding, Path, Verdict};
+use crate::os::instance;
 
 /// A longer list of addresses is shortened.
 const LISTED_MAX: usize = 8;
@@ -67,7 +68,12 @@ fn explain(first: &Finding, addresses: &str) -> (String, Option<String>) {
     };
     let own = path.and_then(|path| path.own_address).map(|own| format!(" {own}")).unwrap_or_default();
     let compare = || path.map(|path| what_to_compare(address, path));
-    let alone = || Some(format!("test one at a time, as in `standin check --router --address {address}`."));
+    let alone = || {
+        Some(format!(
+            "test one at a time, as in {}.",
+            instance::command(format_args!("check --router --address {address}"))
+        ))
+    };
     let from_client = || Some(format!("connect to {address} from a client behind the router."));
     match verdict {
         Verdict::Answered => (format!("{router} reaches {addresses} on this host."), None),
@@ -123,7 +129,10 @@ fn explain(first: &Finding, addresses: &str) -> (String, Option<String>) {
         ),
         Verdict::CannotTell(Doubt::Moved) => (
             format!("{addresses} left this host during the test."),
-            Some(format!("see `standin why {address}`, and repeat the test on the holder.")),
+            Some(format!(
+                "see {}, and repeat the test on the holder.",
+                instance::command(format_args!("why {address}"))
+            )),
         ),
     }
 }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
+use crate::os::instance;
 use crate::os::lockfile;
 
 /// After this long without an answer the daemon's process is examined.
@@ -85,7 +86,8 @@ pub(super) fn without_socket(socket: &Path) -> Option<String> {
         Activity::Stopped => stopped(pid),
         Activity::Busy | Activity::Idle => {
             format!(
-                "the daemon (process {pid}) is still starting, or is exiting: see `systemctl status standin`"
+                "the daemon (process {pid}) is still starting, or is exiting: see `systemctl status {}`",
+                instance::unit()
             )
         }
     })

@@ -184,7 +184,7 @@ fn not_running() -> String {
 fn how_to_start() -> String {
     if instance::name().is_none() && config::sources::is_unconfigured(instance::config_file()) {
         let file = instance::config_file().display();
-        return format!("\nNext step: run `standin init` to set up {file}.");
+        return format!("\nNext step: run {} to set up {file}.", instance::command("init"));
     }
     let unit = instance::unit();
     format!(

@@ -89,7 +89,7 @@ impl Output {
         match self {
             Self::Plain => table::indented(&text.to_string()),
             Self::BesideJson => {
-                drop(writeln!(io::stderr(), "{}", crate::os::instance::in_commands(text.to_string())));
+                drop(writeln!(io::stderr(), "{text}"));
             }
             Self::Caller => privileged::send(&privileged::Event::Progress(text.to_string())),
         }

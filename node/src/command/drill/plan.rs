@@ -6,15 +6,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use standin_cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Warning, summarise};
+use standin_cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Suggested, Warning, summarise};
 
 use super::measurement::Measurement;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::{move_address, nodes, pins};
 use crate::config;
 use crate::config::words::joined;
+use crate::os::instance;
 use crate::report::nodes::check_state;
-use crate::report::{is_paused, next_steps, verdict};
+use crate::report::step::Step;
+use crate::report::{is_paused, next_steps};
 
 /// The status does not show that the shared `address-up` is running, so the drill waits for its timeout, but no longer than this.
 const HOOK_TIME_MAX: Duration = Duration::from_secs(10);
@@ -82,7 +84,13 @@ impl Fault {
 }
 
 /// For a fault that only the host itself can explain.
-pub(super) const LOOK_THERE: &str = "run `standin check` and `standin status` there, and read its log";
+pub(super) fn look_there() -> String {
+    format!(
+        "run {} and {} there, and read its log",
+        Suggested::elsewhere("check"),
+        Suggested::elsewhere("status")
+    )
+}
 
 impl Plan {
     pub(super) fn new(before: Status, address: Option<IpAddr>) -> Outcome<Self> {
@@ -185,11 +193,11 @@ pub(super) fn require_calm(status: &Status) -> Result<(), String> {
     } else if let Some(addresses) = summarise(status.unavailable()) {
         format!("clients get no service at {addresses}")
     } else if is_paused(status) {
-        return Err("moves are paused; `standin resume` ends that".into());
+        return Err(format!("moves are paused; {} ends that", instance::command("resume")));
     } else {
         return Ok(());
     };
-    Err(format!("{problem}; see `standin status`"))
+    Err(format!("{problem}; see {}", instance::command("status")))
 }
 
 fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
@@ -236,8 +244,9 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
 
 /// Whether a group can be moved to a node.
 fn outlook(status: &Status, group: &[&AddressStatus], node: &NodeStatus) -> Verdict {
-    if verdict::is_in_maintenance(node) {
-        return Verdict::NotTested { why: format!("it is {}", nodes::state(status, node)) };
+    let reader = instance::operator();
+    if node.is_in_maintenance() {
+        return Verdict::NotTested { why: format!("it is {}", nodes::state(status, node, reader)) };
     }
     let Some(one) = group.iter().find(|one| !one.eligible.contains(&node.number)) else {
         return Verdict::Planned;
@@ -246,19 +255,26 @@ fn outlook(status: &Status, group: &[&AddressStatus], node: &NodeStatus) -> Verd
     let failing = node.checks.iter().find(|check| check.up == Some(false) && is_required(&check.name));
     Verdict::Failed(if !node.problems.is_empty() {
         let steps = next_steps::for_node(status, node);
-        Fault::new(nodes::state(status, node), steps.first().map_or(LOOK_THERE, String::as_str))
+        Fault::new(
+            nodes::state(status, node, reader),
+            steps.first().map_or_else(look_there, |step| step.describe(reader)),
+        )
     } else if let Some(check) = failing {
-        Fault::new(format!("check {} is {}", check.name, check_state(check)), next_steps::REPAIR_CHECK)
+        Fault::new(
+            format!("check {} is {}", check.name, check_state(check, reader)),
+            Step::RepairCheck.describe(reader),
+        )
     } else if let Some(warning) = status.warnings.iter().find(|warning| keeps_off(warning, node, one.address))
     {
-        Fault::new(warning.to_string(), next_steps::for_warning(status, warning).unwrap_or(LOOK_THERE.into()))
+        let step = next_steps::for_warning(status, warning);
+        Fault::new(warning.describe(reader), step.map_or_else(look_there, |step| step.describe(reader)))
     } else if has_failed_start(group, node) {
         // It may have been repaired since, and only a new start can tell.
         return Verdict::Planned;
     } else if let Some(down) = node.interfaces.iter().find(|interface| !interface.up) {
         Fault::new(format!("no link on {}", down.name), "check that interface, its cable and its switch port")
     } else {
-        Fault::new(format!("it is not eligible for {}", one.address), LOOK_THERE)
+        Fault::new(format!("it is not eligible for {}", one.address), look_there())
     })
 }
 

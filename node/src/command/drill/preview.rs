@@ -9,6 +9,7 @@ use super::plan::{Plan, Round, Verdict};
 use super::{Drill, Output};
 use crate::command::nodes;
 use crate::config::words::joined;
+use crate::os::instance;
 
 /// So much of a command is enough to recognise it.
 const COMMAND_SHOWN: usize = 50;
@@ -61,10 +62,13 @@ pub(super) fn print(plan: &Plan, arguments: &Drill, output: Output) {
     }
     if let [round] = &plan.rounds[..] {
         let home = super::report::label(status, round.home);
-        output
-            .say(format_args!("Before that, `standin move {} {home}` returns the address.", round.tested[0]));
+        let command = instance::command(format_args!("move {} {home}", round.tested[0]));
+        output.say(format_args!("Before that, {command} returns the address."));
     } else {
-        output.say("Before that, `standin move` returns an address to its first holder.");
+        output.say(format!(
+            "Before that, {} returns an address to its first holder.",
+            instance::command("move")
+        ));
     }
     output.say("");
 }

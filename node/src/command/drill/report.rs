@@ -12,6 +12,7 @@ use crate::command::failure::well_if;
 use crate::command::terminal::Colour;
 use crate::command::{nodes, pins, table};
 use crate::config::words::counted;
+use crate::os::instance;
 
 /// How a drill has ended.
 #[derive(Default, Serialize, Deserialize)]
@@ -116,11 +117,12 @@ pub(super) fn print(
     if let Some((round, working)) = plan.rounds.iter().find_map(|round| Some((round, stranded(round)?))) {
         let (address, node) = (round.tested[0], label(&plan.before, working));
         table::item(format_args!(
-            "Clients may get no service at {address} now. `standin move {address} {node}` moves it to a host that has passed."
+            "Clients may get no service at {address} now. {} moves it to a host that has passed.",
+            instance::command(format_args!("move {address} {node}"))
         ));
     }
     if let Some(addresses) = summarise(changed.iter().copied()) {
-        table::item(format_args!("Not as before: {addresses}. See `standin status`."));
+        table::item(format_args!("Not as before: {addresses}. See {}.", instance::command("status")));
     } else if ending.has_run && is_restored {
         let waiting =
             plan.before.addresses.iter().filter(|one| one.fails_back_to.is_some()).map(|one| one.address);

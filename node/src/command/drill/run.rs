@@ -19,7 +19,7 @@ use crate::command::client::Client;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::interruption::{catch, catch_interruptions, is_interrupted};
 use crate::command::{nodes, pins, table};
-use crate::report::verdict;
+use crate::os::instance;
 use crate::state_files::unfinished_drill::{Mark, UnfinishedDrill};
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -45,7 +45,7 @@ pub(super) enum Halt {
 
 impl From<Failure> for Halt {
     fn from(failure: Failure) -> Self {
-        Self::Stop(failure.what.lines().next().unwrap_or_default().into())
+        Self::Stop(failure.what)
     }
 }
 
@@ -282,10 +282,10 @@ impl<'a> Runner<'a> {
                 let holder = one.node.map(|node| nodes::name(self.before, node)).unwrap_or_default();
                 let (why, step) = (
                     format!("{} has left node {holder}", one.address),
-                    format!("see `standin why {}`", one.address),
+                    format!("see {}", instance::command(format_args!("why {}", one.address))),
                 );
                 let is_planned =
-                    target.and_then(|node| self.now.node(node)).is_some_and(verdict::is_in_maintenance);
+                    target.and_then(|node| self.now.node(node)).is_some_and(NodeStatus::is_in_maintenance);
                 return Err(match foreign.is_empty() && !is_planned {
                     true => Halt::Collapsed(Fault::new(why, step)),
                     false => Halt::Disturbed(format!("{why}; {step}")),

@@ -3,17 +3,17 @@
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use standin_cluster::{AddressStatus, NodeStatus, Request, Status, Warning};
+use standin_cluster::{AddressStatus, NodeStatus, Request, Status, Suggested, Warning};
 
 use super::client_test::{ClientTest, RETRY_AFTER};
 use super::measurement::Measurement;
-use super::plan::{Fault, LOOK_THERE, Round};
+use super::plan::{Fault, Round, look_there};
 use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::{claims, nodes, services};
+use crate::os::instance;
 use crate::report::services::pending_hook;
-use crate::report::verdict;
 
 /// How long an address stays on a host at least, so that its first announcements are out.
 const STAY: Duration = Duration::from_secs(1);
@@ -72,8 +72,8 @@ impl Runner<'_> {
                 && (Some(warning) != hook_before.as_ref() || is_over && hook.ends_with("address-up"))
             {
                 let (why, next_step) = (
-                    format!("the hook {hook} has failed ({problem})"),
-                    "repair it, then run `standin reload` there",
+                    format!("the hook {hook} has failed ({})", problem.show(instance::operator())),
+                    format!("repair it, then run {} there", Suggested::elsewhere("reload")),
                 );
                 return Err(Halt::Failed(Fault { output, ..Fault::new(why, next_step) }));
             }
@@ -109,7 +109,10 @@ impl Runner<'_> {
             };
             let which = if round.tested.len() > 1 { format!(" of {address}") } else { String::new() };
             let next_step = match node.number == round.home {
-                true => "run `standin check --router` there, and see whether the service has started".into(),
+                true => format!(
+                    "run {} there, and see whether the service has started",
+                    Suggested::elsewhere("check --router")
+                ),
                 false => format!(
                     "compare its firewall, its routes and the addresses that its service listens on with those of node {}. If \
                      they are alike, look at its switch port and at the router's ARP table",
@@ -137,7 +140,7 @@ impl Runner<'_> {
             let describe = |one: &AddressStatus| {
                 claims::note(&self.now, one)
                     .filter(|_| one.node.is_none())
-                    .or_else(|| Some(one.service_outage.as_ref()?.why.clone()))
+                    .or_else(|| Some(one.service_outage.as_ref()?.why.to_string()))
             };
             if let Some(what) =
                 self.members(round).find_map(describe).filter(|what| Some(what) != awaited.as_ref())
@@ -151,9 +154,9 @@ impl Runner<'_> {
         result.map_err(|failure| {
             let has_claim = self.members(round).any(|one| one.claim.is_some());
             let next_step = if has_claim {
-                "run the address's claim there by hand, and read the log"
+                "run the address's claim there by hand, and read the log".to_owned()
             } else {
-                LOOK_THERE
+                look_there()
             };
             // A refused move leaves the address where it was.
             self.blame(round, node, origin, Fault::new(failure.what, next_step))
@@ -208,7 +211,8 @@ impl Runner<'_> {
             if start.elapsed() >= SLOW
                 && !has_told
                 && let Some(what) = self.members(round).find_map(|one| {
-                    pending_hook(&self.now, one).or_else(|| Some(one.service_outage.as_ref()?.why.clone()))
+                    pending_hook(&self.now, one)
+                        .or_else(|| Some(one.service_outage.as_ref()?.why.to_string()))
                 })
             {
                 self.output.say(format_args!("  waiting: {what}"));
@@ -237,11 +241,12 @@ impl Runner<'_> {
             .members(round)
             .find_map(|one| one.service_outage.as_ref().filter(|_| one.node == Some(node.number)));
         let fault = service_fault(&self.now, round, node).unwrap_or_else(|| {
-            let why =
-                state.map(|now| nodes::state(&self.now, now)).or(outage.map(|outage| outage.why.clone()));
+            let why = state
+                .map(|now| nodes::state(&self.now, now, instance::operator()))
+                .or(outage.map(|outage| outage.why.to_string()));
             Fault::new(
                 why.unwrap_or("it has not kept the address".into()),
-                format!("see `standin why {}`", round.tested[0]),
+                format!("see {}", instance::command(format_args!("why {}", round.tested[0]))),
             )
         });
         // The first holder's pin has ended when the address left.
@@ -251,7 +256,7 @@ impl Runner<'_> {
     /// A host is not at fault if an operator has taken the address from it. A pin on `may_have_pin` is no sign of that.
     fn blame(&self, round: &Round, node: &NodeStatus, may_have_pin: u32, fault: Fault) -> Halt {
         let is_foreign = |holder: u32| holder != node.number && holder != may_have_pin;
-        if self.now.node(node.number).is_some_and(verdict::is_in_maintenance) {
+        if self.now.node(node.number).is_some_and(NodeStatus::is_in_maintenance) {
             Halt::Disturbed(format!("node {} was taken out of service", node.name()))
         } else if self.members(round).any(|one| one.moved_by_hand && one.node.is_some_and(is_foreign)) {
             Halt::Disturbed(format!("someone else has moved {}", round.tested[0]))
@@ -270,7 +275,8 @@ fn service_fault(now: &Status, round: &Round, node: &NodeStatus) -> Option<Fault
     let mut services =
         round.addresses.iter().filter_map(|one| now.address(*one)).flat_map(|one| &one.services);
     let failed = services.find(|it| it.node == node.number && it.problem.is_some())?;
-    let (name, problem) = (&failed.name, failed.problem.as_ref()?);
+    let name = &failed.name;
+    let problem = failed.problem.as_ref()?.show(instance::operator());
     Some(match failed.is_check {
         true => {
             Fault::new(format!("check {name} has failed ({problem})"), "repair the service that it tests")

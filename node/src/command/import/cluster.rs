@@ -115,15 +115,15 @@ pub(super) fn cluster(
 
 /// What changes whatever the files say.
 fn report_general_changes(nodes: usize, notes: &mut Notes) {
-    let mut what = "the nodes use port 4379 (TCP and UDP) instead of VRRP.".to_owned();
+    let mut what = "the nodes use port 4379 (TCP and UDP) instead of VRRP".to_owned();
     if nodes > 2 {
         what += &format!(
-            " They need a majority: if {} of the {nodes} hosts are lost, no address is served until enough return, or \
-             you run `standin force-quorum`.",
+            ". They need a majority: if {} of the {nodes} hosts are lost, no address is served until enough return, or \
+             you run `standin force-quorum`",
             nodes.div_ceil(2)
         );
     }
-    notes.comment("nodes", Place::END, what.trim_end_matches('.'));
+    notes.comment("nodes", Place::END, what);
 }
 
 /// VRRP notices a dead port on every link that has an instance. A pair needs the default gateway there.

@@ -103,6 +103,8 @@ pub(super) struct Notes {
     more: usize,
     /// The option of the new file that a comment is about, by the comment's text.
     options: BTreeMap<String, &'static str>,
+    /// The lines whose program is reported as missing.
+    missing_programs: BTreeSet<Place>,
 }
 
 impl Notes {
@@ -142,14 +144,23 @@ impl Notes {
     /// Takes over those of another's notes whose kind `is_wanted`.
     pub(super) fn adopt(&mut self, other: Self, is_wanted: impl Fn(Kind) -> bool) {
         self.options.extend(other.options);
+        if is_wanted(Kind::Different) {
+            self.missing_programs.extend(other.missing_programs);
+        }
         for ((kind, text), places) in other.found.into_iter().filter(|((kind, _), _)| is_wanted(*kind)) {
             places.into_iter().for_each(|place| self.add(kind, place, &text));
         }
     }
 
-    /// Whether a note on this line begins with these words.
-    pub(super) fn has(&self, place: Place, beginning: &str) -> bool {
-        self.found.iter().any(|((_, text), places)| text.starts_with(beginning) && places.contains(&place))
+    /// Adds the note that this machine lacks the program of a line.
+    pub(super) fn missing_program(&mut self, place: Place, text: String) {
+        self.missing_programs.insert(place);
+        self.add(Kind::Different, place, text);
+    }
+
+    /// Whether a line has such a note.
+    pub(super) fn has_missing_program(&self, place: Place) -> bool {
+        self.missing_programs.contains(&place)
     }
 
     /// The notes that need no action, each with its option if it has one.

@@ -8,9 +8,10 @@ use standin_core::text::Problem;
 use super::Init;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::import::draft::quoted;
+use crate::config::ClusterFile;
+use crate::config::file::reader::parse_arguments;
 use crate::config::host::Host;
 use crate::config::words::joined;
-use crate::config::{self, ClusterFile};
 use crate::os::instance;
 
 /// An entry of `--nodes`.
@@ -56,7 +57,7 @@ pub(super) struct Draft {
 impl Draft {
     pub(super) fn new(arguments: &Init) -> Outcome<Self> {
         let text = text(arguments);
-        let mut file = config::parse(&text).map_err(|problems| {
+        let mut file = parse_arguments(&text).map_err(|problems| {
             let mut messages: Vec<_> = problems.iter().map(|problem| explain(problem, &text)).collect();
             messages.dedup();
             Failure::usage(messages.join("\n"))
@@ -86,8 +87,7 @@ fn explain(problem: &Problem, text: &str) -> String {
         Some("address") => ("--address", "an unused address with its prefix length, as in 192.0.2.10/24"),
         _ => ("--address", problem.expected.as_str()),
     };
-    let what = problem.what.split("; see line").next().unwrap_or_default();
-    format!("{flag}: {} (expected {expected})", what.replace("already has a section", "is listed twice"))
+    format!("{flag}: {} (expected {expected})", problem.what)
 }
 
 /// Finds this host's node, and its interface for each address.
@@ -97,13 +97,12 @@ fn fit_to_host(file: &mut ClusterFile) -> Result<IpAddr, String> {
         let own = host.addresses.keys().filter(|own| !own.is_loopback());
         format!("--nodes: this host is not listed (expected one of its addresses: {})", joined(own, ", "))
     })?;
-    let without_line = |finding: &str| finding.split_once(": ").map_or(finding, |(_, what)| what).to_owned();
     if let Some(unchosen) = file.choose_interfaces(&host, []).first() {
-        let what = without_line(unchosen.finding.split(" (expected").next().unwrap_or_default());
+        let what = &unchosen.finding.what;
         return Err(format!("--address: {what} (expected another address, or `--interface NAME`)"));
     }
     match file.role_of(&host).complaints(&host).first() {
-        Some(complaint) => Err(format!("--interface: {}", without_line(complaint))),
+        Some(complaint) => Err(format!("--interface: {}", complaint.describe())),
         None => Ok(own),
     }
 }

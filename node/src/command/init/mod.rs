@@ -15,7 +15,7 @@ use self::commands::Commands;
 use self::draft::{Draft, Node};
 use self::files::Written;
 use super::failure::{CONFIG, Failure, NO_DAEMON, Outcome, WELL};
-use super::preflight::{self, Findings, Kind, Scope};
+use super::preflight::{self, Finding, Findings, Kind, Scope};
 use super::table;
 use super::wrap::{self, Break};
 use crate::config::words::joined;
@@ -64,10 +64,10 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
     findings.wrong.append(&mut findings.unsafe_files);
     let node_list = instance::state_directory().join("nodes");
     if written.config && node_list.exists() {
-        findings.warnings.push(format!(
+        findings.warnings.push(Finding::from(format!(
             "{} is left from an earlier cluster: remove it before the start, unless this host rejoins that cluster",
             node_list.display()
-        ));
+        )));
     }
     let commands = Commands::new(arguments, draft.own);
     if as_json {
@@ -75,7 +75,7 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
             "file": instance::config_file(), "file_written": written.config,
             "key": instance::key_file(), "key_written": written.key,
             "right": findings.wrong.is_empty(), "wrong": findings.wrong,
-            "warnings": ([&findings.expected[..], &findings.warnings[..]].concat()),
+            "warnings": Vec::from_iter(findings.expected.iter().chain(&findings.warnings)),
             "interfaces": findings.interfaces,
             "commands": { "this_host": commands.start, "other_hosts": commands.join },
         }));
@@ -142,12 +142,12 @@ fn print_findings(written: &Written, findings: &Findings) {
         [("note", &findings.expected), ("warning", &findings.warnings), ("error", &findings.wrong)]
     {
         for finding in all {
-            // Further lines are commands, which wrapping would break.
-            match finding.split_once('\n').and_then(|(first, _)| first.rsplit_once(". ")) {
-                Some((what, _)) => {
-                    say(&format!("{kind}: {what}. `standin check` prints the firewall commands"), 2);
-                }
-                None => say(&format!("{kind}: {finding}"), 2),
+            // Wrapping would break the commands.
+            if finding.firewall_commands.is_some() {
+                let check = instance::command("check");
+                say(&format!("{kind}: {}. {check} prints the firewall commands", finding.what), 2);
+            } else {
+                say(&format!("{kind}: {finding}"), 2);
             }
         }
     }

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use standin_cluster::summarise;
 
 use super::Findings;
+use super::finding::AddFindings as _;
 use crate::config::ClusterFile;
 use crate::config::host::Host;
 
@@ -35,7 +36,7 @@ pub(super) fn look_for_disabled(
         let is_loaded = addresses.iter().all(|one| loaded.contains(one) && !host.addresses.contains_key(one));
         let list = if has_other || is_loaded { &mut findings.warnings } else { &mut findings.wrong };
         let addresses = summarise(addresses.into_iter()).unwrap_or_default();
-        list.extend(causes.into_iter().filter_map(|(name, cause)| {
+        list.add_all(causes.into_iter().filter_map(|(name, cause)| {
             Some(format!("IPv6 is switched off on {name}, so {addresses} cannot be added there: {}", cause?))
         }));
     }

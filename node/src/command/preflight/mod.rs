@@ -8,6 +8,7 @@
 //! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
 
 mod client_links;
+mod finding;
 pub(super) mod health;
 mod http_ports;
 mod ipv6;
@@ -22,11 +23,12 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 
+use crate::checks::late_network;
+use crate::checks::next_start::Hindrance;
 use crate::checks::units::WatchedUnit;
-use crate::checks::{late_network, next_start};
 use crate::command::other_programs::{self, OtherProgram};
 use crate::config::host::{Host, Role};
-use crate::config::sources::Sources;
+use crate::config::sources::{self, Sources};
 use crate::config::words::joined;
 use crate::config::{self, ClusterFile, Tolerance};
 use crate::net::fence::{Fence, packet_fence};
@@ -38,6 +40,8 @@ use serde::Serialize;
 use standin_cluster::{CheckConfig, HostName, Status, summarise};
 use standin_leases::node_list_file;
 
+use self::finding::AddFindings as _;
+pub(crate) use self::finding::Finding;
 use self::health::CheckResult;
 use super::client::Client;
 
@@ -45,13 +49,13 @@ use super::client::Client;
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     /// The daemon would not start, or not serve.
-    pub(crate) wrong: Vec<String>,
+    pub(crate) wrong: Vec<Finding>,
     /// What root would run although another user can change it. A reload and a first start refuse that, but no restart does.
-    pub(crate) unsafe_files: Vec<String>,
+    pub(crate) unsafe_files: Vec<Finding>,
     /// Odd, and perhaps meant.
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<Finding>,
     /// Warnings that a correct setup has too.
-    pub(crate) expected: Vec<String>,
+    pub(crate) expected: Vec<Finding>,
     /// How a correct setup could be safer.
     pub(crate) advice: Vec<String>,
     /// The result of each health check.
@@ -86,13 +90,14 @@ impl Findings {
     /// What the file alone tells.
     fn of(file: &ClusterFile) -> Self {
         let fragments = file.fragments.values().map(|path| path.display().to_string()).collect();
-        Self { warnings: file.warnings(), key: file.key_file.clone(), fragments, ..Self::default() }
+        let warnings = file.warnings().into_iter().map(Finding::from).collect();
+        Self { warnings, key: file.key_file.clone(), fragments, ..Self::default() }
     }
 
     /// Adds what the timing means with the fence that was found.
     fn with_timing(mut self, file: &ClusterFile) -> Self {
         let tolerance = file.tolerance(self.fence.as_ref().map(|here| here.fence));
-        self.warnings.extend(file.timing_warnings(&tolerance));
+        self.warnings.add_all(file.timing_warnings(&tolerance));
         Self { timing: Some(tolerance), ..self }
     }
 }
@@ -132,16 +137,54 @@ pub(crate) enum Kind {
 
 /// Examines the configuration at `path`. Blocks for some seconds.
 pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
-    let mut findings = match (config::read_with_sources(path), scope) {
+    examine(Location { stored: path, shown: path }, config::read_with_sources(path), scope)
+}
+
+/// The same for a copy of a configuration. The findings name the files beside `original`.
+pub(crate) fn run_on_copy(copy: &Path, original: &Path, scope: Scope<'_>) -> Findings {
+    examine(Location { stored: copy, shown: original }, read_copy(copy, original), scope)
+}
+
+/// The main file of the configuration that is examined.
+#[derive(Clone, Copy)]
+struct Location<'a> {
+    /// Where it is.
+    stored: &'a Path,
+    /// What the findings call it.
+    shown: &'a Path,
+}
+
+fn read_copy(copy: &Path, original: &Path) -> Result<(ClusterFile, Sources), String> {
+    let directory = sources::directory(original);
+    let mut files = Vec::new();
+    for source in Sources::read(copy)?.all() {
+        let path = if source.path == copy {
+            original.to_owned()
+        } else {
+            directory.join(source.path.file_name().unwrap_or_default())
+        };
+        files.push((path.into(), source.bytes.clone()));
+    }
+
+    let sources = Sources::from_files(files)?;
+    Ok((config::file::reader::parse_sources(&sources)?, sources))
+}
+
+fn examine(
+    location: Location<'_>,
+    read: Result<(ClusterFile, Sources), String>,
+    scope: Scope<'_>,
+) -> Findings {
+    let mut findings = match (read, scope) {
         (Ok((file, _)), Scope::File) => Findings::of(&file).with_timing(&file),
         (Ok((file, sources)), Scope::Host { socket, run_commands, also_run, expected, installed }) => {
             let may_run = |check: &CheckConfig| run_commands || also_run.contains(&check.name);
-            on_this_host(path, &file, &sources, running(socket).as_ref(), (expected, installed), may_run)
+            on_this_host(location, &file, &sources, running(socket).as_ref(), (expected, installed), may_run)
                 .with_timing(&file)
         }
-        (Err(why), _) => Findings { wrong: why.lines().map(str::to_owned).collect(), ..Findings::default() },
+        (Err(why), _) => Findings { wrong: why.lines().map(Finding::from).collect(), ..Findings::default() },
     };
-    findings.warnings.extend(config::sources::ignored_file_warnings(path));
+    findings.warnings.add_all(sources::ignored_file_warnings(location.stored));
     findings
 }
 
@@ -154,7 +197,7 @@ pub(super) fn running(socket: Option<&Path>) -> Option<Status> {
 }
 
 fn on_this_host(
-    path: &Path,
+    Location { stored, shown: path }: Location<'_>,
     file: &ClusterFile,
     sources: &Sources,
     running: Option<&Status>,
@@ -166,10 +209,10 @@ fn on_this_host(
     if geteuid().is_root() {
         let list =
             if expected.contains(&Kind::UnusableKey) { &mut findings.expected } else { &mut findings.wrong };
-        list.extend(file.keys().err());
+        list.add_all(file.keys().err());
     }
-    findings.wrong.extend(node_list_damage(file));
-    findings.warnings.extend(file.status_group_problem());
+    findings.wrong.add_all(node_list_damage(file));
+    findings.warnings.add_all(file.status_group_problem());
     if let Some(status) = running {
         add_daemon_findings(file, status, &mut findings);
     }
@@ -177,39 +220,39 @@ fn on_this_host(
     let host = match Host::read() {
         Ok(host) => host,
         Err(error) => {
-            findings.wrong.push(format!("cannot list this host's addresses: {error}"));
+            findings.wrong.add(format!("cannot list this host's addresses: {error}"));
             return findings;
         }
     };
     let file = &with_interfaces(path, file, &host, running, &mut findings);
     if !may_change_addresses() {
         let why = "cannot check the permission to change addresses: run this command as root, or with `sudo`";
-        findings.warnings.push(why.to_owned());
+        findings.warnings.add(why);
     } else {
         findings.fence = Some(fence_here(file, &host, running));
     }
     let role = file.role_of(&host);
     let Some(own) = role.node else {
         let nodes = joined(file.nodes.iter().map(|node| file.describe_node(*node)), ", ");
-        findings.wrong.push(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
+        findings.wrong.add(format!("this host has none of the nodes' addresses (expected one of {nodes})"));
         return findings;
     };
     if let Some(why) = role.instance_refusal() {
-        findings.wrong.push(format!("{}: {why}", path.display()));
+        findings.wrong.add(format!("{}: {why}", path.display()));
         return findings;
     }
-    findings.unsafe_files = unsafe_files::refusals(path, file, running);
-    findings.advice.extend(unsafe_files::draft_advice(path, running));
+    findings.unsafe_files.add_all(unsafe_files::refusals(stored, file, running));
+    findings.advice.extend(unsafe_files::draft_advice(stored, running));
     findings.node_name = file.names.get(&own).copied();
-    let located = |what: &String| file.located(path, what);
-    findings.wrong.extend(role.complaints(&host).iter().map(located));
-    findings.warnings.extend(file.path_warnings(own, &host));
+    let located = |finding: &_| Finding::in_file(file, path, finding);
+    findings.wrong.add_all(role.complaints(&host).iter().map(located));
+    findings.warnings.add_all(file.path_warnings(own, &host));
     if file.new_cluster == Some(false)
         && (lacks_node_list(own) || running.is_some_and(|status| status.waits_to_join))
     {
         let why = "`new-cluster = false`, and this host has no stored node list: it will only join a running cluster \
                    (remove the option to found one)";
-        findings.warnings.push(why.to_owned());
+        findings.warnings.add(why);
     }
     let mut expected_holders = Vec::new();
     if !role.is_witness {
@@ -220,23 +263,23 @@ fn on_this_host(
         {
             let is_expected = expected.contains(&Kind::FenceFallback);
             let list = if is_expected { &mut findings.expected } else { &mut findings.wrong };
-            list.push(standin_cluster::Fence::describe_refusal(why));
+            list.add(standin_cluster::Fence::describe_refusal(why));
         }
 
         let unmet = sources.check_requirements(file).err().unwrap_or_default();
         // Another user may not be permitted to read what the daemon can.
         let list = if geteuid().is_root() { &mut findings.wrong } else { &mut findings.warnings };
-        list.extend(unmet.lines().map(str::to_owned));
+        list.add_all(unmet.parts());
         let units = file.unit_findings(own, None, |_| true);
-        findings.wrong.extend(units.errors.iter().map(located));
-        findings.warnings.extend(units.warnings.iter().map(located));
+        findings.wrong.add_all(units.errors.iter().map(located));
+        findings.warnings.add_all(units.warnings.iter().map(located));
         findings.units = units.units;
-        findings.wrong.extend(file.claim_errors().iter().map(located));
-        findings.warnings.extend(file.claim_warnings(&host).iter().map(located));
+        findings.wrong.add_all(file.claim_errors().iter().map(located));
+        findings.warnings.add_all(file.claim_warnings(&host).iter().map(located));
         let mut ignored = Findings::default();
         let of_programs = if expected.contains(&Kind::OtherProgram) { &mut ignored } else { &mut findings };
         let served = look_for_programs(file, &host, of_programs);
-        findings.warnings.extend(file.gateway_and_prefix_warnings(&host).iter().map(located));
+        findings.warnings.add_all(file.gateway_and_prefix_warnings(&host).iter().map(located));
         look_for_links(file, &host, &role, &mut findings);
         let loaded = running.iter().flat_map(|status| &status.addresses).map(|one| one.address);
         ipv6::look_for_disabled(
@@ -245,37 +288,37 @@ fn on_this_host(
             &loaded.chain(installed.iter().copied()).collect(),
             &mut findings,
         );
-        findings.warnings.extend(file.network_warnings());
-        findings.warnings.extend(network_manager::warnings(file));
-        findings.warnings.extend(subnet_warnings(file, &host, running));
-        findings.expected.extend(client_links::beaten_routes(file, &host));
-        findings.expected.extend(client_links::unasked_gateways(file, own, &host, running));
+        findings.warnings.add_all(file.network_warnings());
+        findings.warnings.add_all(network_manager::warnings(file));
+        findings.warnings.add_all(subnet_warnings(file, &host, running));
+        findings.expected.add_all(client_links::beaten_routes(file, &host));
+        findings.expected.add_all(client_links::unasked_gateways(file, own, &host, running));
         findings.advice.extend(client_links::heartbeat_advice(file, own, &host));
         let is_safe = findings.unsafe_files.is_empty();
         findings.checks = health::run(file, running, |check| is_safe && may_run(check));
-        findings.warnings.extend(findings.checks.iter().flat_map(CheckResult::warnings));
+        findings.warnings.add_all(findings.checks.iter().flat_map(CheckResult::warnings));
         let list = if expected.contains(&Kind::OtherHolder) {
             &mut expected_holders
         } else {
             &mut findings.warnings
         };
-        list.extend(other_holders::warnings(file, &host, running));
+        list.add_all(other_holders::warnings(file, &host, running));
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);
         }
     }
-    findings.warnings.extend(file.own_part(role.node).hook_warnings(role.is_witness));
+    findings.warnings.add_all(file.own_part(role.node).hook_warnings(role.is_witness));
     let is_here = |address: &IpAddr| address.is_loopback() || host.addresses.contains_key(address);
     let port = config::effective_port(file.port);
     // A daemon that runs has its own port, and needs a new one only after its restart.
     if running.is_none_or(|status| config::effective_port(status.configured_port) != port) {
         file.addresses_of_node(own).filter(is_here).for_each(|own| try_ports(own, port, &mut findings));
     }
-    findings.warnings.extend(http_ports::warnings(file, own, running.is_some()));
+    findings.warnings.add_all(http_ports::warnings(file, own, running.is_some()));
     let peers = peers::examine(file, own, is_here, running);
-    findings.warnings.extend(peers.warnings);
-    findings.expected.extend(peers.not_started);
-    findings.expected.extend(expected_holders);
+    findings.warnings.add_all(peers.warnings);
+    findings.expected.add_all(peers.not_started);
+    findings.expected.add_all(expected_holders);
     findings
 }
 
@@ -283,18 +326,18 @@ fn on_this_host(
 fn add_daemon_findings(file: &ClusterFile, status: &Status, findings: &mut Findings) {
     if !file.no_beacons && file.nodes.len() == 2 {
         if let Some(problem) = protection::never_passed(status) {
-            findings.warnings.push(problem.to_string());
+            findings.warnings.add(problem.describe(instance::operator()));
         } else if protection::lacks_beacons(status) {
-            findings.expected.extend(file.pair_warning());
+            findings.expected.add_all(file.pair_warning());
         }
     }
-    let Some(why) = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref()) else { return };
-    let finding = format!("this host would not come back after a reboot: {}", why.trim_end_matches(" there"));
-    if why.contains(next_start::NOT_ENABLED) {
-        findings.expected.push(finding);
-    } else if why.contains(next_start::KEY_REPLACED) {
-        findings.warnings.push(finding);
-    }
+    let cannot_restart = status.node(status.this_node).and_then(|own| own.cannot_restart.as_ref());
+    let Some(hindrance) = cannot_restart.and_then(Hindrance::decode) else { return };
+    let list = match hindrance {
+        Hindrance::NotEnabled { .. } => &mut findings.expected,
+        Hindrance::KeyReplaced { .. } => &mut findings.warnings,
+    };
+    list.add(format!("this host would not come back after a reboot: {}", hindrance.describe_here()));
 }
 
 /// The file with the interfaces that this host would use.
@@ -307,7 +350,7 @@ fn with_interfaces(
 ) -> ClusterFile {
     let mut file = file.clone();
     let unchosen = file.choose_interfaces(host, floating(running));
-    findings.wrong.extend(unchosen.iter().map(|it| file.located(path, &it.finding)));
+    findings.wrong.add_all(unchosen.iter().map(|it| Finding::in_file(&file, path, &it.finding)));
     for one in file.host_specific() {
         for name in &one.interfaces {
             findings.interfaces.entry(name.clone()).or_default().push(one.address);
@@ -331,7 +374,8 @@ pub(super) fn address_warnings(path: &Path, file: &ClusterFile, running: &Status
     let left = summarise(running.only_on(running.this_node).filter(is_left)).map(|addresses| format!(
 "this host may no longer serve {addresses}, and no other can yet: expect downtime until one of the new `nodes` is reloaded"));
     let subnets = subnet_warnings(&file, &host, Some(running));
-    [findings.wrong, file.floating_target_warnings(), subnets, Vec::from_iter(left)].concat()
+    let unchosen = findings.wrong.iter().map(ToString::to_string).collect();
+    [unchosen, file.floating_target_warnings(), subnets, Vec::from_iter(left)].concat()
 }
 
 fn floating(running: Option<&Status>) -> impl Iterator<Item = IpAddr> {
@@ -345,7 +389,7 @@ fn subnet_warnings(file: &ClusterFile, host: &Host, running: Option<&Status>) ->
 /// Why a daemon would refuse the stored node list.
 fn node_list_damage(file: &ClusterFile) -> Option<String> {
     let stored = fs::read(instance::state_directory().join("nodes")).ok()?;
-    node_list_file::open(&stored, &file.nodes).err().map(instance::in_message)
+    node_list_file::open(&stored, &file.nodes).err().map(|damage| damage.describe(instance::operator()))
 }
 
 /// Whether this host is known to have stored no node list that names it.
@@ -367,7 +411,8 @@ fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Fenc
     let own = file.own_part(file.role_of(host).node);
     let interfaces = own.addresses.iter().flat_map(|address| address.public.interfaces.iter().cloned());
     let daemon = running.and_then(|status| status.node(status.this_node)).filter(|node| !node.witness);
-    let fallback = daemon.and_then(|node| node.fence_fallback.clone());
+    let fallback = daemon.and_then(|node| node.fence_fallback.as_ref());
+    let fallback = fallback.map(|why| why.show(instance::operator()).into_owned());
     let has_packet_fence = daemon.is_some_and(|node| node.fence == Some(standin_cluster::Fence::Packets));
     let (fence, why) = match Fence::here(file.fence, &interfaces.collect()) {
         (Fence::Packets, _) if fallback.is_some() => (Fence::Guard, fallback),
@@ -381,7 +426,7 @@ fn fence_here(file: &ClusterFile, host: &Host, running: Option<&Status>) -> Fenc
 /// An address had better have an interface with a link. A missing interface is misspelt, or another host's.
 fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &mut Findings) {
     for name in &role.absent {
-        findings.warnings.push(format!("there is no interface {name} here: it will be used when it appears"));
+        findings.warnings.add(format!("there is no interface {name} here: it will be used when it appears"));
     }
     let wanted: BTreeSet<_> = file.addresses.iter().map(|address| &address.public.interfaces).collect();
     for interfaces in wanted {
@@ -389,7 +434,7 @@ fn look_for_links(file: &ClusterFile, host: &Host, role: &Role<'_>, findings: &m
         if here.peek().is_some() && here.all(|up| !up) {
             let names = interfaces.join(", ");
             let why = format!("{names} is down, or has no link: its addresses are not served here");
-            findings.warnings.push(why);
+            findings.warnings.add(why);
         }
     }
 }
@@ -400,7 +445,7 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
     if let Some(common) =
         summarise(file.addresses.iter().map(|one| one.public.address).filter(|one| enabled.contains(one)))
     {
-        findings.warnings.push(format!(
+        findings.warnings.add(format!(
             "keepalived is enabled here, and would serve {common} too after a reboot: run `systemctl disable keepalived`"
         ));
     }
@@ -417,14 +462,14 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         if addresses.is_empty() && is_read() {
             // It only keeps Samba's databases, or does what is not VRRP.
         } else if !has_common {
-            findings.warnings.push(format!("{name} runs here too, and {serves}"));
+            findings.warnings.add(format!("{name} runs here too, and {serves}"));
         } else if name == "ctdbd" {
-            findings.wrong.push(format!(
+            findings.wrong.add(format!(
                 "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
                  public_addresses to run both, as docs/ctdb/samba.md explains"
             ));
         } else {
-            findings.wrong.push(format!(
+            findings.wrong.add(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
                  docs/guides/migrate.md explains how to switch over"
             ));
@@ -443,7 +488,7 @@ fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>
                 "lo" => "; an IPVS real server needs a local route instead, as docs/guides/ipvs.md explains",
                 _ => "",
             };
-            findings.warnings.push(format!(
+            findings.warnings.add(format!(
                 "{address} is on {interface} although no daemon runs here: remove it from the host's network \
                  configuration{instead}"
             ));
@@ -459,9 +504,28 @@ fn try_ports(own: IpAddr, port: u16, findings: &mut Findings) {
         match tried {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                findings.wrong.push(format!("another program uses port {port} ({protocol}) of {own}: stop it, or set another `port` on all nodes"));
+                findings.wrong.add(format!("another program uses port {port} ({protocol}) of {own}: stop it, or set another `port` on all nodes"));
             }
-            Err(error) => findings.wrong.push(format!("port {port} ({protocol}) of {own}: {error}")),
+            Err(error) => findings.wrong.add(format!("port {port} ({protocol}) of {own}: {error}")),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_findings_about_a_copy_name_the_original() {
+        let directory = tempfile::tempdir().unwrap();
+        let copy = directory.path().join("standin.toml");
+        fs::write(&copy, "nodes = ['10.0.0.1']\nkey-file = '/etc/standin/key'\n").unwrap();
+        fs::create_dir(sources::directory(&copy)).unwrap();
+        fs::write(sources::directory(&copy).join("web.toml"), "[[address]]\naddress = '192.0.2.10/24'\n")
+            .unwrap();
+
+        let findings = run_on_copy(&copy, Path::new("/etc/standin/standin.toml"), Scope::File);
+
+        assert_eq!(findings.fragments, ["/etc/standin/standin.d/web.toml"], "{:?}", findings.wrong);
     }
 }

@@ -10,9 +10,11 @@ use std::thread;
 
 use standin_cluster::Status;
 
+use super::finding::{AddFindings as _, Finding};
 use crate::config::words::joined;
 use crate::config::{ClusterFile, effective_port};
 use crate::net::connections::port_probe::{self, Reply};
+use crate::os::instance;
 
 /// So many paths are probed at a time, with two sockets each.
 const AT_ONCE: usize = 128;
@@ -23,7 +25,7 @@ const BLOCKED: [&str; 7] =
 /// What was found about the other nodes, a line each.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
-    pub(super) warnings: Vec<String>,
+    pub(super) warnings: Vec<Finding>,
     pub(super) not_started: Vec<String>,
 }
 
@@ -68,16 +70,15 @@ pub(super) fn examine(
                 format!("refuses UDP port {port}, which is normal only while it runs ctdbd")
             }
         };
-        peers
-            .warnings
-            .push(format!("node {node} {what}. To open its firewall, run there:{}", remedy(local, port)));
+        let firewall_commands = Some(remedy(local, port));
+        peers.warnings.push(Finding { firewall_commands, ..format!("node {node} {what}").into() });
     }
     if let Some(status) = running {
         for node in status.nodes.iter().filter(|node| !node.up && expected_up.contains(&node.address)) {
-            peers.warnings.push(format!("the local daemon has no connection to node {}", node.name()));
+            peers.warnings.add(format!("the local daemon has no connection to node {}", node.name()));
         }
         let blocked = status.warnings.iter().filter(|warning| BLOCKED.contains(&warning.kind()));
-        peers.warnings.extend(blocked.map(ToString::to_string));
+        peers.warnings.add_all(blocked.map(|warning| warning.describe(instance::operator())));
     }
     peers
 }

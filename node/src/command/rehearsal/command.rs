@@ -16,7 +16,7 @@ use standin_cluster::{NodeStatus, Status};
 use standin_core::text::parse_duration;
 
 use super::unit_checks::Declared;
-use super::{PASS_EVERYWHERE, Rehearsal, Surroundings};
+use super::{Rehearsal, Surroundings};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, OUT, Outcome};
 use crate::command::nodes;
@@ -170,13 +170,15 @@ fn as_it_is(rehearsal: &mut Rehearsal, now: &Status) {
         for step in steps {
             let _ = writeln!(rehearsal.head, "at 10s {}", step.replace('#', &host.to_string()));
         }
-        rehearsal.assumed.push(format!("node {} stays as it is ({})", node.name(), nodes::state(now, node)));
+        rehearsal.assumed.push(format!(
+            "node {} stays as it is ({})",
+            node.name(),
+            nodes::state(now, node, instance::operator())
+        ));
     }
-    let Some(assumed) = rehearsal.assumed.iter_mut().find(|assumed| *assumed == PASS_EVERYWHERE) else {
-        return;
-    };
+    let Some(assumption) = rehearsal.address_checks_assumption else { return };
     "the checks of single addresses stay down where they are down now: no other node is promoted"
-        .clone_into(assumed);
+        .clone_into(&mut rehearsal.assumed[assumption]);
     for (host, (_, address)) in rehearsal.nodes.iter().enumerate() {
         let checks = now.nodes.iter().filter(|node| node.address == *address).flat_map(|node| &node.checks);
         let is_simulated = |name: &String| rehearsal.checks.iter().any(|(known, _)| known == name);

@@ -27,10 +27,6 @@ const CHECK_TIME_MAX: Duration = Duration::from_secs(60);
 /// About as long as a cloud's command-line tool needs for one call.
 const CLAIM_LATENCY: Duration = Duration::from_secs(1);
 
-/// What a file does not say about the checks that addresses name.
-const PASS_EVERYWHERE: &str = "the checks of single addresses pass on every node; if one passes on one node \
-    only, add the time that your service needs to promote another, or use --live";
-
 /// What a file does not tell about a cluster; none where it is to be assumed.
 #[derive(Clone, Copy, Debug, Default)]
 struct Surroundings<'a> {
@@ -60,6 +56,8 @@ pub struct Rehearsal {
     pub units: Vec<String>,
     /// The nodes send beacons, which their network drops.
     drops_beacons: bool,
+    /// The entry of `assumed` by which the checks that addresses name pass everywhere.
+    address_checks_assumption: Option<usize>,
 }
 
 impl Rehearsal {
@@ -285,7 +283,11 @@ impl Rehearsal {
         } else {
             self.simulates_checks = !self.checks.is_empty();
             if has_address_checks {
-                self.assume(PASS_EVERYWHERE);
+                self.address_checks_assumption = Some(self.assumed.len());
+                self.assume(
+                    "the checks of single addresses pass on every node; if one passes on one node only, add the time \
+                     that your service needs to promote another, or use --live",
+                );
             }
         }
         if !need_units.is_empty() {
@@ -501,10 +503,10 @@ mod tests {
         let file = "nodes = ['10.0.0.1', '10.0.0.2']\n[[address]]\naddress = '192.0.2.10/24'\ninterface = 'eth0'\n\
                     checks = ['db']\npriority = { '10.0.0.2' = 150 }\nweights = { db = -3 }\npreempt = false\n\
                     [[check]]\nname = 'db'\ncommand = 'true'\n";
-        let Rehearsal { head, assumed, .. } = Rehearsal::of(&config::parse(file).unwrap());
+        let Rehearsal { head, address_checks_assumption, .. } = Rehearsal::of(&config::parse(file).unwrap());
         let lines = "set address-checks 192.0.2.10 db\nset priority 192.0.2.10 n1=150\nset weights 192.0.2.10 db=-3\n\
                      set no-preempt 192.0.2.10\n";
-        assert!(head.contains(lines) && assumed.iter().any(|one| one == PASS_EVERYWHERE), "{head}");
+        assert!(head.contains(lines) && address_checks_assumption.is_some(), "{head}");
     }
 
     #[test]

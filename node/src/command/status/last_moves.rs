@@ -5,25 +5,26 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use serde::Serialize;
-use standin_cluster::{AddressStatus, MoveStage, Status, rounded_up};
+use standin_cluster::{AddressStatus, Cause, MoveStage, Status, rounded_up};
 
 use crate::command::read_timeout::hangs;
 use crate::command::{table, terminal};
 use crate::config::words::joined;
+use crate::os::instance;
+use crate::report::json::MoveJson;
 use crate::runtime::moves_file::{Record, read_records, settled};
 use crate::state_files::ctdb_moves;
 
 /// How long a status waits for the stored history. It is printed without that if the disk hangs.
 const HISTORY_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// A move or an outage, with the field names of `standin why --json`.
-#[derive(PartialEq, Eq, Serialize)]
+/// A move or an outage.
+#[derive(PartialEq, Eq)]
 pub(in crate::command) struct ShownMove {
     time: String,
     from_address: Option<IpAddr>,
     to_address: Option<IpAddr>,
-    why: String,
+    why: Cause,
 }
 
 impl ShownMove {
@@ -36,7 +37,16 @@ impl ShownMove {
 
     /// `from web1 to web2: REASON`.
     pub(in crate::command) fn describe(&self, status: &Status) -> String {
-        format!("{}: {}", self.ends(status), self.why)
+        format!("{}: {}", self.ends(status), self.why.describe(instance::operator()))
+    }
+
+    pub(in crate::command) fn to_json(&self) -> MoveJson {
+        MoveJson {
+            time: self.time.clone(),
+            from_address: self.from_address,
+            to_address: self.to_address,
+            why: self.why.describe(instance::operator()),
+        }
     }
 
     fn ends(&self, status: &Status) -> String {
@@ -82,11 +92,8 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
 }
 
 /// Whether the failure of a service that has caused a move is still among the problems.
-fn is_shown_as_problem(status: &Status, why: &str) -> bool {
-    let mut services = status.addresses.iter().flat_map(|one| &one.services);
-    services.any(|one| {
-        one.problem.as_ref().is_some_and(|problem| why.contains(&one.name) && why.ends_with(problem))
-    })
+fn is_shown_as_problem(status: &Status, cause: &Cause) -> bool {
+    status.addresses.iter().flat_map(|address| &address.services).any(|service| cause.is_failure_of(service))
 }
 
 /// Prints them, oldest first. Addresses that moved together share an entry. Returns whether there were any.
@@ -98,15 +105,16 @@ pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> boo
         if status.knows_holders() && holder != one.to_address {
             continue;
         }
-        groups.entry((table::moment(&one.time), one.ends(status), &one.why)).or_default().push(*address);
+        let why = one.why.describe(instance::operator());
+        groups.entry((table::moment(&one.time), one.ends(status), why, &one.why)).or_default().push(*address);
     }
-    for ((time, ends, why), addresses) in &groups {
+    for ((time, ends, why, cause), addresses) in &groups {
         let seconds = || humantime::parse_rfc3339_weak(time).ok()?.elapsed().ok()?.as_secs().try_into().ok();
         let ago = seconds().map(|seconds| format!(" ({} ago)", rounded_up(seconds))).unwrap_or_default();
         let what = format!("Last move of {}: {time} UTC{ago}, {ends}", joined(addresses, ", "));
         if terminal::is_terminal() {
             table::item(format_args!("{what}."));
-            table::cause(if is_shown_as_problem(status, why) { "" } else { why });
+            table::cause(if is_shown_as_problem(status, cause) { "" } else { why });
         } else {
             table::item(format_args!("{what}: {why}."));
         }

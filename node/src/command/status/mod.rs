@@ -6,7 +6,7 @@ mod overview;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use standin_cluster::{AddressStatus, CheckStatus, NodeStatus, Status, Warning};
 
 use super::failure::{Outcome, well_if};
@@ -15,32 +15,31 @@ use super::{nodes, services, table, terminal};
 use crate::config::sources;
 use crate::config::words::joined;
 use crate::os::instance;
-use crate::report::json::{self, address_json};
+use crate::report::json::{AddressJson, StatusJson};
+use crate::report::nagios::{self, Code};
 use crate::report::nodes::{address_checks, check_state};
-use crate::report::notes::{
-    dropped_lines, fences, majority, serving_without_majority, timing_advice, without_leases,
-};
+use crate::report::notes::{dropped_lines, fences, majority, timing_advice, without_leases};
 use crate::report::verdict::{Verdict, lacking, summary};
-use crate::report::{self, OnDisk, beacons, key, next_steps, node_lists, routers, times, troubles, versions};
+use crate::report::{
+    self, Advice, OnDisk, beacons, key, next_steps, node_lists, routers, times, versions, warnings,
+};
 use crate::state_files::last_reload::{self, LastReload, pending_renumbering};
 
 const NODE_NUMBERS: &str = "Node numbers start at 0. Commands also accept a node's address or name.";
 
 /// Prints all nodes and addresses, and what is wrong. A pipe gets the lines that scripts may rely on, unless `is_verbose`.
 pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: bool) -> u8 {
+    let reader = instance::operator();
     let moves = last_moves::find(status, socket);
     let on_disk = read_on_disk(status);
-    let mut advice = report::advice(status, &on_disk);
+    let mut advice = report::advice(status, &on_disk, reader);
     let is_overview = !as_json && (is_verbose || terminal::is_terminal());
     if !is_overview {
-        advice.extend(routers::notes(status).iter().map(|note| format!("Note: {note}")));
+        advice.extend(routers::notes(status).into_iter().map(Advice::note));
     }
     if as_json {
-        let mut object = json::status(status, &on_disk, &advice);
-        for (at, one) in status.addresses.iter().enumerate().filter(|_| status.config_file.is_some()) {
-            object["addresses"][at]["last_move"] = json!(moves.get(&one.address));
-        }
-        table::print_json(object);
+        let moves = moves.iter().map(|(address, last)| (*address, last.to_json())).collect();
+        table::print_json(json!(StatusJson::new(status, &on_disk, &advice, moves)));
     } else if is_overview {
         overview::print(status, moves, &on_disk, is_verbose);
     } else {
@@ -58,19 +57,21 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         if let Some(warning) = without_leases(status) {
             table::item(format_args!("Warning: {warning}."));
         }
-        if let Some(step) = serving_without_majority(status) {
-            table::item(format_args!("Next step: {step}."));
+        if let Some(step) = next_steps::for_missing_majority(status) {
+            table::item(format_args!("Next step: {}.", step.describe(reader)));
         }
-        advice.iter().for_each(|advice| table::paragraph(advice));
-        beacons::lines(status).iter().for_each(table::item);
-        fences(status).iter().for_each(table::item);
+        for advice in &advice {
+            table::paragraph(&advice.paragraph());
+        }
+        beacons::lines(status, reader).iter().for_each(table::item);
+        fences(status, reader).iter().for_each(table::item);
         timing_advice(status).iter().for_each(table::item);
-        troubles(status, &on_disk)
-            .iter()
-            .for_each(|trouble| table::item(format_args!("Problem: {trouble}.")));
+        for warning in warnings::sentences(status, &on_disk, reader) {
+            table::item(format_args!("Problem: {warning}."));
+        }
         nodes::print_risks(status);
-        next_steps::all(status).iter().for_each(table::item);
-        key::advice(status).iter().for_each(table::item);
+        next_steps::sentences(status, reader).iter().for_each(table::item);
+        key::advice(status, reader).iter().for_each(table::item);
         dropped_lines(status).iter().for_each(table::item);
         versions::difference(status).iter().for_each(table::item);
         table::item(summary(status, &on_disk));
@@ -113,9 +114,9 @@ fn changed_at(file: &Path) -> Option<(i64, i64)> {
 /// Prints only the addresses.
 pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
     if as_json {
-        table::print_json(
-            json!({ "addresses": Value::from_iter(status.addresses.iter().map(|one| address_json(status, one))) }),
-        );
+        let addresses: Vec<_> =
+            status.addresses.iter().map(|address| AddressJson::new(status, address)).collect();
+        table::print_json(json!({ "addresses": addresses }));
     } else {
         print_addresses(status, table::print);
     }
@@ -124,12 +125,14 @@ pub(crate) fn addresses(status: &Status, as_json: bool) -> u8 {
 
 /// Prints one line, and returns the exit status of a Nagios plugin.
 pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
-    let (code, word, text) = status.map_or_else(
-        |failure| (3, "UNKNOWN", failure.what),
-        |status| report::nagios::result(&status, &read_on_disk(&status)),
-    );
-    table::say(format_args!("{word}: {}", text.replace('\n', " ")));
-    code
+    let (code, text) = match status {
+        Ok(status) => {
+            (Code::of(&status), nagios::text(&status, &read_on_disk(&status), instance::operator()))
+        }
+        Err(failure) => (Code::Unknown, failure.what),
+    };
+    table::say(format_args!("{}: {}", code.word(), text.replace('\n', " ")));
+    code as u8
 }
 
 /// Where each check that addresses name is up, and why it is down elsewhere.
@@ -137,7 +140,12 @@ fn print_address_checks(status: &Status) {
     let mut rows = Vec::new();
     for node in &status.nodes {
         let row = |check: &CheckStatus| {
-            [check.name.clone(), node.name().to_string(), check_state(check), String::new()]
+            [
+                check.name.clone(),
+                node.name().to_string(),
+                check_state(check, instance::operator()),
+                String::new(),
+            ]
         };
         rows.extend(address_checks(node).map(row));
     }
@@ -172,7 +180,7 @@ fn print_nodes(status: &Status) {
             name,
             node.address.to_string(),
             served,
-            nodes::short_state(status, node),
+            report::nodes::short_state(status, node, instance::operator()),
             notes,
         ]
     };

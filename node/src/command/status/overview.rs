@@ -7,7 +7,9 @@ use standin_cluster::Status;
 
 use super::last_moves::{self, ShownMove};
 use crate::command::{status, table};
-use crate::report::{OnDisk, beacons, findings, key, notes, routers, versions};
+use crate::os::instance;
+use crate::report::findings::Line;
+use crate::report::{OnDisk, beacons, findings, notes, routers, versions};
 
 /// More addresses than this would push the verdict off the screen.
 const ADDRESSES_SHOWN: usize = 12;
@@ -21,12 +23,13 @@ pub(super) fn print(
     is_verbose: bool,
 ) {
     status::print_verdict(now);
-    let findings = findings::all(now, on_disk, key::advice(now));
+    let findings = findings::lines(now, on_disk, instance::operator());
     if !findings.is_empty() {
         table::say("");
     }
-    for (label, tone, text) in findings {
-        table::labelled(label, tone.into(), text);
+    for Line { label, tone, text, is_nested } in findings {
+        let indent = if is_nested { "  " } else { "" };
+        table::labelled(&format!("{indent}{label}"), tone.into(), text);
     }
     table::say("");
     status::print_nodes(now);
@@ -42,7 +45,7 @@ pub(super) fn print(
     }
     status::print_addresses(&short, table::print_wrapped);
     if let more @ 1.. = now.addresses.len() - short.addresses.len() {
-        table::item(format_args!("and {more} more: see `standin addresses`"));
+        table::item(format_args!("and {more} more: see {}", instance::command("addresses")));
     }
     moves.retain(|address, _| {
         let last = short.address(*address).and_then(|one| one.last_move.as_ref());
@@ -66,8 +69,8 @@ fn print_details(now: &Status, moves: &BTreeMap<IpAddr, ShownMove>) {
     status::print_node_lists(now);
     table::item(status::NODE_NUMBERS);
     table::item(notes::majority(now));
-    beacons::lines(now).iter().for_each(table::item);
+    beacons::lines(now, instance::operator()).iter().for_each(table::item);
     routers::lines(now).iter().for_each(table::item);
-    notes::fences(now).iter().for_each(table::item);
+    notes::fences(now, instance::operator()).iter().for_each(table::item);
     versions::agreement(now).iter().for_each(table::item);
 }

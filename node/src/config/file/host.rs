@@ -10,6 +10,7 @@ use nix::net::if_::InterfaceFlags;
 use standin_base::address_syntax::PublicAddress;
 use standin_core::address_options::is_link_local;
 
+use super::finding::Finding;
 use super::{Address, ClusterFile};
 use crate::config::words::joined;
 pub(crate) use crate::net::share_network;
@@ -112,18 +113,17 @@ fn gateways() -> Vec<(IpAddr, String)> {
 }
 
 impl ClusterFile {
-    /// Addresses that are this host's gateway, or have other network bits than its own in that network, a line each:
-    /// `4: …`, with the line of the file. An address that is alone in its network (/32, /128) is not odd.
+    /// Addresses that are this host's gateway, or have other network bits than its own in that network, one for each section.
+    /// An address that is alone in its network (/32, /128) is not odd.
     #[must_use]
-    pub fn gateway_and_prefix_warnings(&self, host: &Host) -> Vec<String> {
+    pub fn gateway_and_prefix_warnings(&self, host: &Host) -> Vec<Finding> {
         let public: BTreeSet<IpAddr> = self.addresses.iter().map(|one| one.public.address).collect();
         let own: Vec<_> = host.bits.iter().filter(|(address, _)| !public.contains(*address)).collect();
         let odd = |one: &Address| {
             let (line, PublicAddress { address, bits, interfaces }) = (one.line, &one.public);
             if host.gateways.contains(address) || find_on(&host.link_local_gateways, &one.public).is_some() {
-                return Some(format!(
-                    "{line}: {address} is the gateway of this host (expected an address that no other device has)"
-                ));
+                let finding = Finding::new(line, format!("{address} is the gateway of this host"));
+                return Some(finding.expecting("an address that no other device has"));
             }
             let alone = if address.is_ipv4() { 32 } else { 128 };
             let (other, theirs) = own.iter().find(|(other, theirs)| {
@@ -131,7 +131,8 @@ impl ClusterFile {
                 is_there && share_network(*address, **other, (**theirs).min(*bits))
             })?;
             (*bits != alone && bits != *theirs).then(|| {
-                format!("{line}: {address}/{bits} is in the network of {other}/{theirs} (expected {address}/{theirs})")
+                Finding::new(line, format!("{address}/{bits} is in the network of {other}/{theirs}"))
+                    .expecting(format!("{address}/{theirs}"))
             })
         };
         // One line for a whole range.
@@ -203,14 +204,14 @@ impl Role<'_> {
         ))
     }
 
-    /// Which interfaces the host lacks, a line for each list of them: `4: there is no interface eth9 here …`, with
-    /// the line of the file.
+    /// Which interfaces the host lacks, once for each list of them.
     #[must_use]
-    pub fn complaints(&self, host: &Host) -> Vec<String> {
+    pub fn complaints(&self, host: &Host) -> Vec<Finding> {
         let all = joined(host.interfaces.keys(), ", ");
         let complaint = |address: &&Address| {
             let (line, names) = (address.line, address.public.interfaces.join(", "));
-            format!("{line}: there is no interface {names} here (expected one of {all})")
+            Finding::new(line, format!("there is no interface {names} here"))
+                .expecting(format!("one of {all}"))
         };
         self.unplaced.iter().map(complaint).collect()
     }
@@ -245,7 +246,10 @@ mod tests {
         let one = host("10.0.0.2", &["eno1", "lo"]);
         let role = file.role_of(&one);
         assert!(role.absent.iter().eq(&["eth0"]));
-        assert_eq!(role.complaints(&one), ["6: there is no interface eth0 here (expected one of eno1, lo)"]);
+        assert_eq!(
+            joined(role.complaints(&one), "\n"),
+            "6: there is no interface eth0 here (expected one of eno1, lo)"
+        );
 
         let witness = host("10.0.0.3", &["lo"]);
         let role = file.role_of(&witness);
@@ -263,7 +267,7 @@ mod tests {
         let (bits, gateways) = ([(own, 24)].into(), [IpAddr::from([10, 0, 0, 9])].into());
         let host = Host { bits, gateways, ..host("10.0.0.1", &["eth0"]) };
         assert_eq!(
-            file.gateway_and_prefix_warnings(&host),
+            file.gateway_and_prefix_warnings(&host).iter().map(ToString::to_string).collect::<Vec<_>>(),
             [
                 "2: 10.0.0.9 is the gateway of this host (expected an address that no other device has)",
                 "5: 10.0.0.8/16 is in the network of 10.0.0.1/24 (expected 10.0.0.8/24)",

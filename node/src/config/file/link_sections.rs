@@ -7,8 +7,8 @@ use standin_cluster::AddressConfig;
 use standin_core::address_options::is_link_local;
 use standin_core::text::{Piece, Problem};
 
+use super::Address;
 use super::options::Parsed;
-use super::{Address, ClusterFile};
 
 impl Address {
     /// Takes the options that belong to the address, and not to one of its links, from another of its sections.
@@ -56,13 +56,14 @@ pub(super) fn conflicts(parsed: &Parsed) -> Vec<Problem> {
         earlier.push(section);
     }
     if problems.is_empty() && parsed.nodes_are_known && !seen.is_empty() {
-        problems.extend(parsed.file.nodes.iter().find_map(|node| conflict_on(*node, &parsed.file)));
+        problems.extend(parsed.file.nodes.iter().find_map(|node| conflict_on(*node, parsed)));
     }
     problems
 }
 
 /// The first link-local section that has no interface on a node, or that of another section.
-fn conflict_on(node: IpAddr, file: &ClusterFile) -> Option<Problem> {
+fn conflict_on(node: IpAddr, parsed: &Parsed) -> Option<Problem> {
+    let file = &parsed.file;
     let mut used = BTreeSet::new();
     for section @ Address { public, node_interfaces, line, .. } in &file.addresses {
         let (address, at) = (public.address, Piece { text: "", line: *line, column: 1 });
@@ -78,7 +79,8 @@ fn conflict_on(node: IpAddr, file: &ClusterFile) -> Option<Problem> {
             );
         };
         if let Some(name) = names.iter().find(|name| !used.insert((address, *name))) {
-            let what = format!("{address} already has a section for {name} on {}", file.describe_node(node));
+            let what =
+                format!("{address} {} for {name} on {}", parsed.repetition(), file.describe_node(node));
             return Some(at.problem(what, "another interface"));
         }
     }
@@ -89,7 +91,7 @@ fn conflict(section: &Address, earlier: &[&Address], parsed: &Parsed) -> Option<
     let (first, address) = (earlier.first()?, section.public.address);
     let other_on = |name| Some((name, earlier.iter().find(|one| one.public.interfaces.contains(name))?));
     if let Some((name, other)) = section.public.interfaces.iter().find_map(other_on) {
-        let what = format!("{address} already has a section for {name}{}", parsed.see(other.line));
+        let what = format!("{address} {} for {name}{}", parsed.repetition(), parsed.see(other.line));
         return Some((what, "another interface"));
     }
 

@@ -7,7 +7,7 @@
 //! | `key_line` | the line `key-file`, and how to add it |
 //! | `timing` | the option `timing`, and what its values tolerate |
 //! | `address_checks` | which checks an address depends on, and the options that have no effect |
-//! | [`host`], `own_part`, `network_warnings` | what the file means on this host |
+//! | [`host`], `finding`, `own_part`, `network_warnings` | what the file means on this host |
 //! | `servers`, `check_commands`, `check_warnings` | what checks test, and the mistakes that this shows |
 //! | `recorder_options` | the options of `[recorder]` |
 //! | `sections` | the digests by which hosts compare their files |
@@ -16,6 +16,7 @@ mod address_checks;
 mod address_ranges;
 pub(crate) mod check_commands;
 pub(crate) mod check_warnings;
+pub(crate) mod finding;
 pub mod host;
 mod ip_words;
 mod key_line;

@@ -15,7 +15,7 @@ impl ClusterFile {
 
     /// `web1 (10.0.0.1)` for any address of a node with a name, and otherwise the address alone.
     pub(crate) fn describe_node(&self, address: IpAddr) -> String {
-        match self.node_at(address).and_then(|node| self.names.get(&node)) {
+        match self.name_at(address) {
             Some(name) => format!("{name} ({address})"),
             None => address.to_string(),
         }
@@ -34,35 +34,18 @@ impl ClusterFile {
         environment.push(("STANDIN_NODE_NAME".into(), name(own)));
     }
 
-    /// Adds names to a log event for the nodes in its fields `at` and `voters`: to the first mention of each in its
-    /// message, and for `at` to its facts.
-    pub(crate) fn name_subject(&self, facts: &mut Value, message: &mut String) {
-        for voter in facts["voters"].as_array().into_iter().flatten().filter_map(Value::as_str) {
-            self.name_mention(voter, message);
-        }
-        if let Some(name) = facts["at"].as_str().and_then(|at| self.name_mention(at, message)) {
-            facts["node_name"] = json!(name);
-        }
+    /// The name of the node that has this address on any path.
+    pub(crate) fn name_at(&self, address: IpAddr) -> Option<HostName> {
+        self.names.get(&self.node_at(address)?).copied()
     }
 
-    /// `at` is an address, with or without a port. Returns the name of its node.
-    fn name_mention(&self, at: &str, message: &mut String) -> Option<HostName> {
-        let address: IpAddr = at.parse().or_else(|_| at.parse().map(|at: SocketAddr| at.ip())).ok()?;
-        let name = *self.names.get(&self.node_at(address)?)?;
-        let mention = |text: String| {
-            let is_whole = |start: &usize| {
-                message[..*start].ends_with(' ')
-                    && !message[start + text.len()..].starts_with(|next: char| next.is_ascii_alphanumeric())
-            };
-            let start = message.match_indices(&text).map(|(start, _)| start).find(is_whole)?;
-            Some((start..start + text.len(), format!("{name} ({text})")))
-        };
-        if !message.contains(&format!("{name} ({address})"))
-            && let Some((range, named)) = mention(at.to_owned()).or_else(|| mention(address.to_string()))
-        {
-            message.replace_range(range, &named);
+    /// Adds the name of the node in the field `at`, an address with or without a port, to the facts of a log event.
+    pub(crate) fn name_subject(&self, facts: &mut Value) {
+        let Some(at) = facts["at"].as_str() else { return };
+        let address = at.parse().or_else(|_| at.parse().map(|at: SocketAddr| at.ip()));
+        if let Some(name) = address.ok().and_then(|address| self.name_at(address)) {
+            facts["node_name"] = json!(name);
         }
-        Some(name)
     }
 }
 
@@ -76,21 +59,11 @@ mod tests {
     #[test]
     fn a_log_event_gets_the_name_of_the_node_that_it_is_about() {
         let file = parse(NODES).unwrap();
-        for (at, before, after) in [
-            ("10.0.0.1", "node 10.0.0.1: from 10.0.0.1", "node web1 (10.0.0.1): from 10.0.0.1"),
-            ("10.0.0.1", "took 10.0.0.10 from 10.0.0.1", "took 10.0.0.10 from web1 (10.0.0.1)"),
-            ("10.1.0.1:4379", "to 10.1.0.1:4379 for 5s", "to web1 (10.1.0.1:4379) for 5s"),
-            ("10.0.0.1:4379", "of node 10.0.0.1 arrive", "of node web1 (10.0.0.1) arrive"),
-            ("10.0.0.2", "node 10.0.0.2 says 10.0.0.1", "node 10.0.0.2 says 10.0.0.1"),
-        ] {
-            let (mut facts, mut message) = (json!({ "at": at }), before.to_owned());
-            file.name_subject(&mut facts, &mut message);
-            assert_eq!(message, after);
-            assert_eq!(facts["node_name"].as_str(), (before != after).then_some("web1"));
+        for (at, name) in [("10.0.0.1", Some("web1")), ("10.1.0.1:4379", Some("web1")), ("10.0.0.2", None)] {
+            let mut facts = json!({ "at": at });
+            file.name_subject(&mut facts);
+            assert_eq!(facts["node_name"].as_str(), name);
         }
-        let mut message = "the voters are 10.0.0.2, 10.0.0.1".to_owned();
-        file.name_subject(&mut json!({ "voters": ["10.0.0.2", "10.0.0.1"] }), &mut message);
-        assert_eq!(message, "the voters are 10.0.0.2, web1 (10.0.0.1)");
     }
 
     #[test]

@@ -117,6 +117,7 @@ pub(super) struct Parsed {
     /// The names of all checks, known before their sections are read.
     pub(super) check_names: Vec<String>,
     unit_names: std::collections::BTreeSet<String>,
+    origin: Origin,
     /// The main file.
     pub(super) path: PathBuf,
     /// The line of the value that is being read, counted through all files.
@@ -132,13 +133,22 @@ pub(super) struct Parsed {
     pub(super) is_repeating: bool,
 }
 
+/// What the user has written, which decides how a conflict is worded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Origin {
+    #[default]
+    Files,
+    /// It has neither lines nor sections.
+    CommandLine,
+}
+
 impl Parsed {
     /// The defaults, for the main file at this path.
-    pub(super) fn new(path: PathBuf) -> Self {
+    pub(super) fn new(path: PathBuf, origin: Origin) -> Self {
         let commands = Commands { timeout: Duration::from_secs(10), ..Commands::default() };
         let return_home_after = Duration::from_secs(40);
         let file = ClusterFile { return_home_after, reset_clients: true, commands, ..ClusterFile::default() };
-        Self { file, path, ..Self::default() }
+        Self { file, origin, path, ..Self::default() }
     }
 
     /// Begins a section, with its defaults.
@@ -153,13 +163,22 @@ impl Parsed {
 
     /// Ends a message about a conflict with what is in this line.
     pub(super) fn see(&self, line: usize) -> String {
-        match self.file.fragments.is_empty() {
-            true => format!("; see line {line}"),
-            false => format!("; see {}", self.file.place(&self.path, line)),
+        match self.origin {
+            Origin::CommandLine => String::new(),
+            Origin::Files if self.file.fragments.is_empty() => format!("; see line {line}"),
+            Origin::Files => format!("; see {}", self.file.place(&self.path, line)),
         }
     }
 
-    /// The same for the line that has this address.
+    /// What a message says of an address that occurs again.
+    pub(super) const fn repetition(&self) -> &'static str {
+        match self.origin {
+            Origin::Files => "already has a section",
+            Origin::CommandLine => "is listed twice",
+        }
+    }
+
+    /// Ends a message about a conflict with the line that has this address.
     fn see_address(&self, address: IpAddr) -> String {
         self.address_lines.get(&address).map(|line| self.see(*line)).unwrap_or_default()
     }

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use standin_base::address_syntax::PublicAddress;
 use standin_core::address_options::is_link_local;
 
+use super::finding::Finding;
 use super::host::{Host, share_network};
 use super::{Address, ClusterFile};
 use crate::config::words::joined;
@@ -14,8 +15,7 @@ use crate::config::words::joined;
 #[derive(Debug)]
 pub(crate) struct NoChoice {
     pub(crate) address: IpAddr,
-    /// `4: …`, with the line of the file.
-    pub(crate) finding: String,
+    pub(crate) finding: Finding,
 }
 
 /// One of a host's own addresses, after its interface and with its prefix length.
@@ -133,17 +133,18 @@ fn choose(of: &Address, networks: &BTreeSet<Network<'_>>) -> Result<Vec<String>,
         [(name, ..)] => return Ok(vec![(*name).clone()]),
         [] => {
             let all = joined(family().map(describe), ", ");
-            format!(
-                "{line}: no interface is in the network of {address}/{bits}: this host has {} (expected `interface`, \
-                 or `nodes` without this host)",
-                if all.is_empty() { "no address of that family" } else { &all }
+            let all = if all.is_empty() { "no address of that family" } else { &all };
+            Finding::new(
+                line,
+                format!("no interface is in the network of {address}/{bits}: this host has {all}"),
             )
+            .expecting("`interface`, or `nodes` without this host")
         }
-        _ => format!(
-            "{line}: several interfaces are in the network of {address}/{bits}: {} (expected `interface` with one of \
-             them, or a list)",
-            joined(found.iter().copied().map(describe), ", ")
-        ),
+        _ => {
+            let all = joined(found.iter().copied().map(describe), ", ");
+            Finding::new(line, format!("several interfaces are in the network of {address}/{bits}: {all}"))
+                .expecting("`interface` with one of them, or a list")
+        }
     };
     Err(NoChoice { address, finding })
 }
@@ -189,7 +190,7 @@ mod tests {
             let failure = file.choose_interfaces(&host, [IpAddr::from([10, 6, 0, 1])]).pop();
             let found = failure.map_or_else(
                 || format!("[{}]", file.addresses[0].public.interfaces.join(" ")),
-                |it| it.finding,
+                |it| it.finding.to_string(),
             );
             assert!(found.contains(expected), "{address}: {found}");
         }

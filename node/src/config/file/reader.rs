@@ -9,11 +9,12 @@ use standin_leases::lists::exceeded_limit;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use super::options::{self, Parsed, Section, Spec};
+use super::options::{self, Origin, Parsed, Section, Spec};
 use super::sources::{SIZE_MAX, Sources, how_to_create};
 use super::{CHECKS_MAX, ClusterFile, key_line, link_sections};
 use crate::config::toml_value::{PROBLEMS_MAX, Value, as_written, in_order, problem, stop_note};
 use crate::config::words::{joined, quoted};
+use crate::os::located_error::LocatedError;
 
 /// Reads the file, and the files in the directory `standin.d` beside it.
 ///
@@ -31,7 +32,7 @@ pub(crate) fn read_with_sources(file: &Path) -> Result<(ClusterFile, Sources), S
 
 /// [`read`] for a simulation, which needs no `key-file`.
 pub(crate) fn read_for_rehearsal(file: &Path) -> Result<ClusterFile, String> {
-    parse_sources_with(&Sources::read(file)?, KeyLine::Optional)
+    Ok(parse_sources_with(&Sources::read(file)?, KeyLine::Optional)?)
 }
 
 /// Whether a configuration must have `key-file`.
@@ -43,25 +44,26 @@ pub(super) enum KeyLine {
 }
 
 /// Parses files that have been read.
-pub(crate) fn parse_sources(sources: &Sources) -> Result<ClusterFile, String> {
+pub(crate) fn parse_sources(sources: &Sources) -> Result<ClusterFile, LocatedError> {
     // An empty configuration has its own advice.
     parse_sources_with(sources, if sources.set_nothing() { KeyLine::Optional } else { KeyLine::Required })
 }
 
-pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<ClusterFile, String> {
+pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<ClusterFile, LocatedError> {
     let mut texts = Vec::new();
     for source in sources.all() {
         texts.push(decode_strictly(&source.bytes).map_err(|problem| source.render(&problem.into()))?);
     }
     let files: Vec<_> = sources.all().zip(&texts).map(|(source, text)| (&*source.path, *text)).collect();
-    parse_files(&files, key).map_err(|Refusal { problems, lacks_key }| {
+    parse_files(&files, key, Origin::Files).map_err(|Refusal { problems, lacks_key }| {
         let note = stop_note(problems.iter().map(Problems::len).sum());
         let wrong = sources.all().zip(problems).filter(|(_, problems)| !problems.is_empty());
-        let report = joined(wrong.map(|(source, problems)| source.render(&problems)), "\n") + note;
+        let report = LocatedError::join(wrong.map(|(source, problems)| source.render(&problems)));
+        let report = report.unwrap_or_default().followed_by(note);
         if sources.set_nothing() {
-            report.trim_end().to_owned() + how_to_create()
+            report.trimmed().followed_by(how_to_create())
         } else if lacks_key {
-            report.trim_end().to_owned() + &key_line::how_to_add(&sources.main)
+            report.trimmed().followed_by(&key_line::how_to_add(&sources.main))
         } else {
             report
         }
@@ -73,7 +75,17 @@ pub(super) fn parse_sources_with(sources: &Sources, key: KeyLine) -> Result<Clus
 /// # Errors
 /// All that is wrong with it, in the order of its lines.
 pub fn parse(text: &str) -> Result<ClusterFile, Problems> {
-    parse_files(&[(Path::new(""), text)], KeyLine::Optional).map_err(|mut refusal| refusal.problems.remove(0))
+    parse_text(text, Origin::Files)
+}
+
+/// [`parse`] for a text that was made from a command line, and that the user has not seen.
+pub(crate) fn parse_arguments(text: &str) -> Result<ClusterFile, Problems> {
+    parse_text(text, Origin::CommandLine)
+}
+
+fn parse_text(text: &str, origin: Origin) -> Result<ClusterFile, Problems> {
+    parse_files(&[(Path::new(""), text)], KeyLine::Optional, origin)
+        .map_err(|mut refusal| refusal.problems.remove(0))
 }
 
 /// Why a configuration is invalid.
@@ -85,7 +97,7 @@ struct Refusal {
 }
 
 /// Parses the main file and its fragments as one configuration.
-fn parse_files(files: &[(&Path, &str)], key: KeyLine) -> Result<ClusterFile, Refusal> {
+fn parse_files(files: &[(&Path, &str)], key: KeyLine, origin: Origin) -> Result<ClusterFile, Refusal> {
     let (mut documents, mut torn) = (Vec::<Document<'_>>::new(), Vec::new());
     for &(_, text) in files {
         let (table, errors) = DeTable::parse_recoverable(text);
@@ -96,7 +108,8 @@ fn parse_files(files: &[(&Path, &str)], key: KeyLine) -> Result<ClusterFile, Ref
         torn.extend(errors.map(|error| document.shifted(misspelt(text, error))));
         documents.push(document);
     }
-    let mut reading = Reading { parsed: Parsed::new(files[0].0.into()), found: Vec::new(), expanded: 0, key };
+    let parsed = Parsed::new(files[0].0.into(), origin);
+    let mut reading = Reading { parsed, found: Vec::new(), expanded: 0, key };
     let starts = documents.iter().zip(files).skip(1).map(|(one, (path, _))| (one.lines().start, path.into()));
     reading.parsed.file.fragments = starts.collect::<BTreeMap<usize, PathBuf>>();
     reading.documents(&documents);
@@ -262,7 +275,7 @@ impl Reading {
                 let place = if section == Section::Top { "there is" } else { "this section has" };
                 let what = format!("{place} no `{}`", option.name);
                 let kind = if is_key { Kind::MissingKey } else { Kind::Missing };
-                self.found.push((kind, first.document.problem(header.clone(), what, option.takes)));
+                self.found.push((kind, first.document.problem(header.clone(), what, option.expected())));
             }
             if section == Section::Top && option.name == "nodes" {
                 self.parsed.nodes_are_known = is_set && before == self.found.len();
@@ -321,7 +334,7 @@ impl Reading {
         let items = value.get_ref().as_array().filter(|_| option.is_list).map_or(one, |list| &list[..]);
         if items.is_empty() && option.is_required() {
             let what = format!("the list `{}` is empty", option.name);
-            self.found.push((Kind::Wrong, document.problem(value.span(), what, option.takes)));
+            self.found.push((Kind::Wrong, document.problem(value.span(), what, option.expected())));
         }
         for item in items {
             if self.has_stopped() {
@@ -395,9 +408,9 @@ fn misspelt(text: &str, error: &toml::de::Error) -> Problem {
             format!("{}, with double brackets, for a section that repeats", section.header())
         });
     } else if let Some(option) = options::all().find(|option| option.name == name) {
-        problem.expected = option.takes.into();
+        problem.expected = option.expected();
         // `yes`, `three`: quotes would not help.
-        if option.takes.starts_with("true") || option.takes.starts_with("a number") {
+        if option.is_unquoted {
             problem.what = format!("this is not a valid value of `{name}`");
         }
     }

@@ -10,10 +10,12 @@ use nix::unistd::geteuid;
 use standin_core::text::{Problems, decode_strictly};
 
 use super::ClusterFile;
+use super::finding::Finding;
 use super::key_line::KEY_LINE;
 use super::reader::parse_sources;
 use crate::os::instance;
 use crate::os::launcher::Files;
+use crate::os::located_error::LocatedError;
 use crate::runtime::jobs::files::read_now;
 
 /// In the run directory: a copy of the active file, for root alone, since commands may hold secrets.
@@ -58,8 +60,8 @@ pub(crate) struct Source {
 }
 
 impl Source {
-    pub(crate) fn render(&self, problems: &Problems) -> String {
-        problems.render(&self.path.to_string_lossy(), &self.bytes)
+    pub(crate) fn render(&self, problems: &Problems) -> LocatedError {
+        LocatedError::of_problems(&self.path.to_string_lossy(), &self.bytes, problems)
     }
 }
 
@@ -72,14 +74,14 @@ pub(crate) struct Sources {
 
 impl Sources {
     /// Reads the main file at `path`, and its fragments. Blocks.
-    pub(crate) fn read(path: &Path) -> Result<Self, String> {
+    pub(crate) fn read(path: &Path) -> Result<Self, LocatedError> {
         let failed = |path: &Path, error: io::Error| {
             let needs_root = error.kind() == ErrorKind::PermissionDenied && !geteuid().is_root();
-            format!("{}: {error}{}", path.display(), if needs_root { HOW_TO_READ } else { "" })
+            LocatedError::at(path.display(), error).followed_by(if needs_root { HOW_TO_READ } else { "" })
         };
         let bytes = read_now(path).map_err(|error| {
             let advice = if error.kind() == ErrorKind::NotFound { how_to_create() } else { "" };
-            failed(path, error) + advice
+            failed(path, error).followed_by(advice)
         })?;
         let (directory, mut size) = (directory(path), bytes.len());
         let paths = fragments(&directory).map_err(|error| failed(&directory, error))?;
@@ -105,7 +107,8 @@ impl Sources {
     pub(crate) fn parse_texts<'a>(
         files: impl Iterator<Item = (PathBuf, &'a str)>,
     ) -> Result<ClusterFile, String> {
-        parse_sources(&Self::from_files(files.map(|(path, text)| (path.into(), text.into())).collect())?)
+        let sources = Self::from_files(files.map(|(path, text)| (path.into(), text.into())).collect())?;
+        Ok(parse_sources(&sources)?)
     }
 
     /// The form in which the daemon and its launcher exchange them.
@@ -166,12 +169,14 @@ impl ClusterFile {
         format!("{}:{}", path.display(), line + 1 - first)
     }
 
-    /// Turns a finding `LINE: …` into `FILE:LINE: …` in the same way.
-    pub(crate) fn located(&self, main: &Path, finding: &str) -> String {
-        match finding.split_once(':').and_then(|(line, what)| Some((line.parse().ok()?, what))) {
-            Some((line, what)) => format!("{}:{what}", self.place(main, line)),
-            None => format!("{}: {finding}", main.display()),
-        }
+    /// A finding as `FILE:LINE: …`, in the same way.
+    pub(crate) fn located(&self, main: &Path, finding: &Finding) -> String {
+        self.error_of(main, finding).into()
+    }
+
+    /// The same as an error that knows its place.
+    pub(crate) fn error_of(&self, main: &Path, finding: &Finding) -> LocatedError {
+        LocatedError::at(self.place(main, finding.line), finding.describe())
     }
 }
 

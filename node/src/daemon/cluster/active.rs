@@ -24,6 +24,7 @@ use crate::net::Net;
 use crate::net::routes::worker::WithAddress;
 use crate::os::instance;
 use crate::os::launcher::{Launcher, Proposal};
+use crate::os::located_error::LocatedError;
 use crate::os::worker::Worker;
 use crate::runtime::cluster_key::{ClusterKey, Key, Keys};
 use crate::runtime::metrics::Metrics;
@@ -55,7 +56,7 @@ impl Loaded {
         active: &ClusterFile,
         ring_size: u64,
         launcher: &Launcher,
-    ) -> Result<(Self, Config), String> {
+    ) -> Result<(Self, Config), LocatedError> {
         let ((file, sources), proposal) = launcher.load(|files| {
             let sources = Sources::from_files(files)?;
             Ok((parse_sources(&sources)?, sources))
@@ -63,7 +64,6 @@ impl Loaded {
         let (loaded, mut config) = Self::check(path, file, sources, active, Some(launcher))?;
         unsafe_files::refuse(path, &Executables::of_node(&loaded.file, loaded.node, loaded.is_witness))?;
         config.host.node = loaded.node;
-        config.host.is_named_instance = instance::name().is_some();
         config.host.needs_restart.extend(recorder_change(ring_size, loaded.file.recorder));
         let renumbering = Renumbering::of(own, loaded.node, &config);
         Ok((Self { renumbering, proposal: Some(proposal), ..loaded }, config))
@@ -76,7 +76,7 @@ impl Loaded {
         sources: Sources,
         active: &ClusterFile,
         launcher: Option<&Launcher>,
-    ) -> Result<(Self, Config), String> {
+    ) -> Result<(Self, Config), LocatedError> {
         // Unwrapped, so that they can leave this thread.
         let keys = file.keys()?.into_iter().filter_map(Rc::into_inner).collect();
         let host = Host::read().map_err(|error| format!("cannot list this host's addresses: {error}"))?;
@@ -84,7 +84,7 @@ impl Loaded {
         file.keep_interfaces(active);
         let role = file.role_of(&host);
         if let Some(why) = role.instance_refusal() {
-            return Err(format!("{}: {why}", path.display()));
+            return Err(LocatedError::at(path.display(), why));
         }
         let missing = role.unplaced.iter().map(|one| one.public.address).zip(role.complaints(&host));
         let findings = unchosen.into_iter().map(|it| (it.address, it.finding)).chain(missing);
@@ -97,9 +97,9 @@ impl Loaded {
         // Nor must the state of a unit: the node would lose its vote. A running daemon leaves that address to others.
         let is_new = |unit: &str| !is_starting && !active.has_unit(unit);
         let units = role.node.map(|own| file.unit_findings(own, launcher, is_new).errors).unwrap_or_default();
-        let errors: Vec<_> = findings.chain(units).map(|what| file.located(path, &what)).collect();
-        if !errors.is_empty() {
-            return Err(errors.join("\n"));
+        if let Some(errors) = LocatedError::join(findings.chain(units).map(|what| file.error_of(path, &what)))
+        {
+            return Err(errors);
         }
         // A host that leaves may have been a witness.
         if !role.is_witness && role.node.is_some() {
@@ -108,6 +108,7 @@ impl Loaded {
         let (node, is_witness) = (role.node, role.is_witness);
         let mut config = file.to_config();
         config.file = path.display().to_string();
+        config.host.instance = instance::name().map(Into::into);
         config.sections = sections(&sources.texts(), &file);
         Ok((
             Self {
@@ -193,17 +194,16 @@ impl Active {
         self.last_reload.count += 1;
         self.last_reload.renumbering = loaded.renumbering;
         if let Some(change) = loaded.renumbering {
-            tracing::warn!("{}: {change}", self.path().display());
+            tracing::warn!("{}: {}", self.path().display(), change.describe(instance::operator()));
         }
         self.apply(loaded);
         self.grant_status_access();
     }
 
-    /// Records that a reload has failed.
-    pub(super) fn reload_failed(&mut self, errors: &[String]) {
+    /// Records that a reload has failed. `places` has an entry for each of the errors, or none at all.
+    pub(super) fn reload_failed(&mut self, errors: &[String], places: Vec<Option<String>>) {
         self.last_reload.count += 1;
-        self.last_reload.wrong = errors.to_vec();
-        self.last_reload.write();
+        self.last_reload.failed(errors, places);
     }
 
     /// The machine is about to be told that these interfaces have been chosen.

@@ -4,7 +4,7 @@ use standin_cluster::{CheckStatus, Cluster};
 
 use crate::os::instance;
 use crate::os::run_files;
-use crate::runtime::private_files::{private_path, public_failure, write_both};
+use crate::runtime::private_files::{private_path, write_both};
 
 /// The file's name in the run directory.
 pub(super) const STATES: &str = "checks.json";
@@ -22,7 +22,9 @@ impl ChecksFile {
             let path = instance::run_directory().join(STATES);
             run_files::keep(STATES, vec![private_path(&path), path.clone()], move || {
                 let mut public = checks.clone();
-                public.iter_mut().for_each(|check| check.failure = public_failure(&check.failure));
+                for check in &mut public {
+                    check.failure = check.failure.withheld();
+                }
                 write_both(&path, &public, &checks);
             });
         }

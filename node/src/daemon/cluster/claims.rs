@@ -1,6 +1,6 @@
 //! Runs the commands of claims. The launcher ends a `take` with the lease.
 
-use standin_cluster::{ClaimAction, ClaimResult, Done, ProgramProbe};
+use standin_cluster::{ClaimAction, ClaimResult, Done, Private, ProgramProbe};
 use standin_core::time::Duration;
 
 use crate::checks::claims::script;
@@ -21,7 +21,7 @@ pub(super) fn run(
     async move {
         let Ended { end, line, .. } = launcher.run(program).await;
         call.end(ClaimResult::of(&end));
-        Done::Command(end, line)
+        Done::Command(end, Private::new(line))
     }
 }
 

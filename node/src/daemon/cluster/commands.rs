@@ -90,9 +90,8 @@ pub(super) fn run_deferred(launcher: &Launcher) {
         hook.at_once = Some(HookConfig::default().at_once);
         let run = launcher.run(hook);
         tokio::task::spawn_local(async move {
-            let Ended { end, line, .. } = run.await;
-            if end != CommandEnd::Exited(0) {
-                tracing::warn!("a down hook that the last daemon has left failed ({end}) {line}");
+            if let Some(failure) = run.await.describe_failure() {
+                tracing::warn!("a down hook that the last daemon has left {failure}");
             }
         });
     }

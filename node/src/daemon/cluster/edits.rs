@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use standin_cluster::{Fact, Status, Warning};
+use standin_cluster::{Fact, Private, Status, Warning};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
@@ -117,7 +117,7 @@ impl Edits {
         self.0.unsafe_files.add_to(status);
         // The machine may not have got the fact yet.
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
-            own.cannot_restart.clone_from(&self.0.obstacle.borrow());
+            own.cannot_restart = self.0.obstacle.borrow().as_ref().map(Private::new);
         }
     }
 
@@ -227,7 +227,10 @@ impl Baseline {
 
     fn read_and_compare(&self) -> Option<Edit> {
         let main = &self.sources.main.path;
-        let warning = |file: &Path, valid| Warning::NotReloaded { file: file.display().to_string(), valid };
+        let warning = |file: &Path, valid| Warning::NotReloaded {
+            file: Private::new(file.display().to_string()),
+            valid,
+        };
         // A pipe cannot be read twice.
         if fs::metadata(main).is_ok_and(|it| !it.is_file() && !it.is_dir()) {
             return None;
@@ -370,8 +373,9 @@ mod tests {
             compared: Mutex::default(),
             on_host: Mutex::default(),
         };
-        let changed =
-            |path: &Path, valid| Some(Warning::NotReloaded { file: path.display().to_string(), valid });
+        let changed = |path: &Path, valid| {
+            Some(Warning::NotReloaded { file: Private::new(path.display().to_string()), valid })
+        };
         for (path, text, expected) in [
             (&main, Some(content.clone()), None),
             (

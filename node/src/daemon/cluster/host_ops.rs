@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use standin_cluster::{
-    Done, Fact, Job, Notice, OtherHolder, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
+    Done, Fact, Job, Notice, OtherHolder, Private, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
 };
 use standin_core::address_options::is_link_local;
 use standin_core::host;
@@ -46,6 +46,7 @@ use crate::net::{Which, neighbours};
 use crate::os::blocking::{on_file, within};
 use crate::os::instance;
 use crate::os::launcher::Launcher;
+use crate::os::located_error::LocatedError;
 use crate::os::worker::RUN_FILES;
 use crate::os::{self, realtime};
 use crate::recorder::Recorder;
@@ -93,6 +94,8 @@ pub(super) struct Work {
     announcer: Announcer,
     /// The file that was loaded last, until it is activated.
     loaded: Rc<Cell<Option<Loaded>>>,
+    /// The places of the errors of the file that was refused last, until the machine reports them.
+    error_places: Rc<Cell<Vec<Option<String>>>>,
     /// Starts with the first route or rule.
     routes: Option<RouteWorker>,
     /// The revision of the status that the control server knows of.
@@ -137,18 +140,25 @@ impl<E: Extension> ClusterHostOps<E> {
             let encode = |redactor| EncodedDone::new(redactor, Done::Config(Ok(config.clone().into())));
             Ok((loaded, redactor.as_ref().map(encode), config))
         };
+        let error_places = Rc::clone(&self.work.error_places);
+        error_places.take();
         async move {
             let read = on_file(&path, load).await;
-            Done::Config(match read.unwrap_or_else(|panicked| Err(panicked.to_string())) {
-                Ok((loaded, encoded, config)) => {
-                    slot.set(Some(loaded));
-                    if let Some(recorded) = recorded {
-                        recorded.set(encoded);
+            Done::Config(
+                match read.unwrap_or_else(|panicked| Err(LocatedError::from(panicked.to_string()))) {
+                    Ok((loaded, encoded, config)) => {
+                        slot.set(Some(loaded));
+                        if let Some(recorded) = recorded {
+                            recorded.set(encoded);
+                        }
+                        Ok(Box::new(config))
                     }
-                    Ok(Box::new(config))
-                }
-                Err(errors) => Err(errors.lines().map(str::to_owned).collect()),
-            })
+                    Err(errors) => {
+                        error_places.set(errors.places());
+                        Err(errors.lines().map(str::to_owned).collect())
+                    }
+                },
+            )
         }
     }
 
@@ -322,14 +332,14 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let (probes, limit) = (Rc::clone(&self.probes), std::time::Duration::from_micros(timeout.0));
                 self.spawn(job, async move {
                     let (end, line) = probes.run(name, probe, limit).await;
-                    Done::Command(end, line)
+                    Done::Command(end, Private::new(line))
                 });
             }
             Job::Hook { name, command, mut environment, timeout } => {
                 self.active.file.add_node_variables(self.address, &mut environment);
                 let hook = commands::hook(&name, command, environment, timeout);
                 let run = commands::run_hook(&self.launcher, &name, hook);
-                self.spawn(job, run.map(|ended| Done::Command(ended.end, ended.line)));
+                self.spawn(job, run.map(|ended| Done::Command(ended.end, Private::new(ended.line))));
             }
             Job::SetCleanup { command, mut environment, timeout, .. } => {
                 let queue = commands::queue_of(&environment);
@@ -402,9 +412,9 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
 
     fn noticed(&mut self, machine: &E::Machine, notice: &Notice) {
         self.work.log.notice(notice, machine.as_ref().log_level(notice), &self.active.file);
-        if let Notice::ReloadFailed { errors } = notice {
+        if let Notice::ReloadFailed { errors, .. } = notice {
             self.work.loaded.set(None);
-            self.active.reload_failed(errors);
+            self.active.reload_failed(errors, self.work.error_places.take());
         } else if let Notice::Listening { .. } = notice {
             self.active.grant_status_access();
         } else if let Notice::Stopping = notice {

@@ -18,6 +18,7 @@ use crate::config::file::sources::Sources;
 use crate::config::{Address, ClusterFile, Commands};
 use crate::net::fence::guard;
 use crate::os::launcher::{Files, Policy, Program};
+use crate::os::located_error::LocatedError;
 use crate::os::mutex::lock;
 
 /// A daemon settles one reload before the next, but reads that hung may end late.
@@ -76,11 +77,11 @@ impl LaunchPolicy {
 }
 
 impl Policy for LaunchPolicy {
-    fn read(&self) -> Result<Files, String> {
+    fn read(&self) -> Result<Files, LocatedError> {
         Ok(Sources::read(&self.path)?.to_files())
     }
 
-    fn propose(&self, number: u64, files: Files) -> Result<(), String> {
+    fn propose(&self, number: u64, files: Files) -> Result<(), LocatedError> {
         let permits = permits(&parse_sources(&Sources::from_files(files)?)?);
         let mut proposed = lock(&self.proposed);
         proposed.insert(number, permits);

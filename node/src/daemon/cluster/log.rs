@@ -7,6 +7,7 @@ use standin_cluster::{Cluster, Notice};
 use standin_core::machine::{Level, Noticed as _};
 
 use crate::config::ClusterFile;
+use crate::os::instance;
 use crate::os::log::{About, event, facts_of, is_enabled};
 
 /// Logs notices. Follows the node list, because `nodes-reloaded` reports its changes by node number.
@@ -38,7 +39,7 @@ impl Log {
         let kind = Notice::KINDS[notice.kind()];
         let (mut check, mut address, mut separator) = (None, None, " ");
         match notice {
-            Notice::ReloadFailed { errors } => errors.iter().for_each(|line| tracing::error!("{line}")),
+            Notice::ReloadFailed { errors, .. } => errors.iter().for_each(|line| tracing::error!("{line}")),
             Notice::CheckUp { check: name } | Notice::CheckDown { check: name, .. } => {
                 check = Some(name.as_str());
             }
@@ -47,12 +48,14 @@ impl Log {
             _ => {}
         }
         let about = About { check, address: address.as_deref() };
-        let (mut facts, mut message) = (facts(notice), format!("{kind}{separator}{notice}"));
+        let mut facts = facts(notice);
         if let Notice::NodesChanged { .. } = notice {
             self.add_node_changes(&mut facts);
         }
-        file.name_subject(&mut facts, &mut message);
-        event(level, kind, &facts, about, &message);
+        file.name_subject(&mut facts);
+
+        let text = notice.describe_named(instance::operator(), &|address| file.name_at(address));
+        event(level, kind, &facts, about, &format!("{kind}{separator}{text}"));
     }
 
     /// Counts the numbers that have become a gap in the list, were one, or belong to another address now.
@@ -88,6 +91,7 @@ fn facts(notice: &Notice) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use standin_cluster::{Cause, Downtime, MoveEvent, MoveLine};
     use standin_core::time::Duration;
 
     use super::*;
@@ -120,7 +124,18 @@ mod tests {
         let dead = facts(&Notice::NodeDown { node: 2, at, up: 2, all: 3 });
         assert_eq!(dead, json!({ "node": 2, "at": at, "up": 2, "all": 3, "cause": "Silence" }));
         assert_eq!(facts(&Notice::Stopping), json!({ "what": "Ordered" }));
-        let (why, text, unserved) = ("moved by hand".into(), "text".into(), Duration::from_millis(3));
+        let why = Cause::of_stored("moved by hand", None);
+        let unserved = Duration::from_millis(3);
+        let line = MoveLine {
+            addresses: vec![at],
+            from: None,
+            to: None,
+            why: why.clone(),
+            event: MoveEvent::Moved,
+            unserved,
+            downtime: Downtime::Measured,
+            has_left: false,
+        };
         let moved = Notice::Moved {
             addresses: vec![at],
             from: Some(0),
@@ -129,7 +144,7 @@ mod tests {
             to_address: None,
             unserved,
             why,
-            text,
+            line: line.into(),
         };
         let released = json!({
             "addresses": [at], "from": 0, "to": null, "unserved": 3000, "why": "moved by hand",

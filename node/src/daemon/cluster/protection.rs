@@ -4,6 +4,7 @@ use standin_cluster::Cluster;
 use standin_core::time::{Duration, Instant};
 
 use crate::config::ClusterFile;
+use crate::os::instance;
 use crate::report::protection::{lacks_beacons, never_passed};
 
 /// The time between two checks. A pair gets a warning if it is unprotected in both.
@@ -31,7 +32,7 @@ impl ProtectionWatch {
         if let Some(problem) = problem
             && !self.has_never_passed
         {
-            tracing::warn!("{problem}");
+            tracing::warn!("{}", problem.describe(instance::operator()));
         }
         self.has_never_passed = problem.is_some();
 

@@ -99,8 +99,8 @@ fn start(
     mut extension: impl Extension,
     pid_file: Weak<Mutex<PidFile>>,
 ) -> Result<u8, StartupError> {
-    let (loaded, config) =
-        Loaded::check(path, file, sources, &ClusterFile::default(), None).map_err(StartupError::config)?;
+    let (loaded, config) = Loaded::check(path, file, sources, &ClusterFile::default(), None)
+        .map_err(|error| StartupError::config(error.into()))?;
     let port = effective_port(loaded.file.port);
     let address = own_address(path, &loaded, port).map_err(StartupError::config)?;
     if !realtime::may_change_addresses() {
@@ -225,7 +225,8 @@ async fn drive<E: Extension>(
     let control =
         Control::open(instance::run_directory(), move |id, request| order(Order::Request(id, request)))
             .map_err(system("cannot open the control socket"))?;
-    startup.stored_serial = read_serial().map_err(system("cannot read /var/lib/standin/serial"))?;
+    startup.stored_serial = read_serial()
+        .map_err(system(&format!("cannot read {}/serial", instance::state_directory().display())))?;
     let (moves, records) = MovesFile::open(instance::state_directory().join("moves.json"))
         .map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);

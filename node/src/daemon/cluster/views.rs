@@ -197,7 +197,11 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
             .filter_map(|one| Some((one.address, one.claim.as_ref()?.state)))
             .collect(),
         lease_left: Some(lease_left),
-        fence: status.fence.map(|fence| (fence.name(), this.and_then(|node| node.fence_fallback.clone()))),
+        fence: status.fence.map(|fence| {
+            // The metric has it as a label.
+            let fallback = this.and_then(|node| node.fence_fallback.as_ref());
+            (fence.name(), fallback.map(|why| why.for_operator().to_owned()))
+        }),
         timing: status.timing,
         protected: status.protected,
         problems: status.problem_counts(),

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
+use standin_cluster::{Cause, CauseNode, UnixMicros};
 use standin_core::host::FileError;
 use standin_core::time::{Duration, Instant};
 use standin_ctdb::Ctdb;
@@ -27,7 +28,7 @@ pub(crate) fn of(file: &Path, address: &str) -> Result<Vec<u8>, FileError> {
     let moves = read(file).map_err(|_| FileError::Missing)?;
     let moves: Vec<_> = moves.iter().filter(|one| one.address == address).collect();
     let last = &moves[moves.len().saturating_sub(TOLD_MAX)..];
-    let lines = last.iter().filter_map(|one| serde_json::to_string(one).ok());
+    let lines = last.iter().filter_map(|one| one.to_wire().ok());
     Ok(lines.flat_map(|line| [line.into_bytes(), b"\n".to_vec()].concat()).collect())
 }
 
@@ -41,6 +42,21 @@ impl Told<'_> {
     fn time_of(&self, at: Instant) -> SystemTime {
         let since = self.clock.now().since(at);
         SystemTime::now() - std::time::Duration::from_micros(since.as_micros())
+    }
+
+    /// A reason as it is stored.
+    fn cause(&self, reason: &moves::Reason) -> Cause {
+        let resolved = reason.to_shared().resolve(
+            |node| match self.machine.address(Pnn(node.0)) {
+                Some(address) => CauseNode::Host { address, name: None },
+                None => CauseNode::Unlisted { number: node.0 },
+            },
+            |at| {
+                let since = self.time_of(at).duration_since(UNIX_EPOCH).unwrap_or_default();
+                UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX))
+            },
+        );
+        resolved.into()
     }
 }
 
@@ -81,11 +97,6 @@ impl MoveRecord {
         self.log.noticed(self.clock.now(), machine, notice);
     }
 
-    /// A health check of this node has failed, and says so itself.
-    pub fn check_failed(&mut self, words: String) {
-        self.log.check_failed(words.into());
-    }
-
     /// Why an address comes to this node just now, or leaves it.
     #[must_use]
     pub fn why_now(&self, machine: &Ctdb, address: IpAddr, comes: bool) -> String {
@@ -111,7 +122,7 @@ impl MoveRecord {
             address: one.address,
             from: one.from.map(|from| from.0),
             to: one.to.map(|to| to.0),
-            why: one.reason.told(&told),
+            why: told.cause(&one.reason),
         };
         self.to_disk.record(moves.iter().map(record));
         moves

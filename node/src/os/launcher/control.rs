@@ -15,6 +15,7 @@ use serde::Serialize;
 use super::program::Program;
 use super::spawn;
 use crate::os::descriptors;
+use crate::os::located_error::LocatedError;
 
 /// The first message, sent before the daemon listens. It brings the main socket, and the [`Files`] of the start.
 pub(super) const BEGIN: u8 = b'b';
@@ -28,9 +29,9 @@ pub(crate) type Files = Vec<(OsString, Vec<u8>)>;
 /// What a launcher may run for its daemon, which it does not trust.
 pub(crate) trait Policy: Send + Sync {
     /// Reads the configuration. Blocks.
-    fn read(&self) -> Result<Files, String>;
+    fn read(&self) -> Result<Files, LocatedError>;
     /// Permits the commands of these files, until that number is settled.
-    fn propose(&self, number: u64, files: Files) -> Result<(), String>;
+    fn propose(&self, number: u64, files: Files) -> Result<(), LocatedError>;
     /// Keeps or forgets those commands.
     fn settle(&self, number: u64, is_activated: bool);
     /// Fails with the reason if a program must not run.

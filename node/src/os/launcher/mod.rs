@@ -29,7 +29,7 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{MsgFlags, Shutdown, recv, shutdown};
 use nix::unistd::Pid;
 use serde::Deserialize as _;
-use standin_cluster::CommandEnd;
+use standin_cluster::{CommandEnd, Private};
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -44,6 +44,7 @@ pub(crate) use self::server::run_if_asked_for;
 pub(crate) use self::user::Account;
 use super::mutex::lock;
 use super::{descriptors, instance, syscalls};
+use crate::os::located_error::LocatedError;
 
 const FAILED: &str = "the launcher process has failed";
 /// A launcher that has work and leaves so many pings unanswered, one a second, is killed.
@@ -140,16 +141,16 @@ impl Launcher {
     /// Has the launcher read the configuration, and parses the same bytes as it does. Blocks.
     pub(crate) fn load<T>(
         &self,
-        parse: impl FnOnce(Files) -> Result<T, String>,
-    ) -> Result<(T, Proposal), String> {
+        parse: impl FnOnce(Files) -> Result<T, LocatedError>,
+    ) -> Result<(T, Proposal), LocatedError> {
         fn failed(error: impl std::fmt::Display) -> String {
             format!("the launcher process could not read the configuration: {error}")
         }
         let (ours, theirs) = net::UnixStream::pair().map_err(failed)?;
         self.ask(control::LOAD, theirs.into()).map_err(failed)?;
         let mut answers = serde_json::Deserializer::from_reader(io::BufReader::new(ours));
-        let parsed = parse(Result::<Files, String>::deserialize(&mut answers).map_err(failed)??)?;
-        let number = Result::<u64, String>::deserialize(&mut answers).map_err(failed)??;
+        let parsed = parse(Result::<Files, LocatedError>::deserialize(&mut answers).map_err(failed)??)?;
+        let number = Result::<u64, LocatedError>::deserialize(&mut answers).map_err(failed)??;
         Ok((parsed, Proposal { launcher: self.clone(), number, is_activated: false }))
     }
 
@@ -177,7 +178,7 @@ impl Launcher {
         let cancel = (!is_hook).then(|| CancelOnDrop(self.clone(), id));
         async move {
             let _cancel = cancel;
-            ended.await.unwrap_or_else(|_| CommandEnd::NotStarted(FAILED.into()).into())
+            ended.await.unwrap_or_else(|_| CommandEnd::NotStarted(Private::new(FAILED)).into())
         }
     }
 

@@ -7,7 +7,9 @@ use std::time::Duration;
 use nix::sys::socket::{MsgFlags, recv, send};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use standin_cluster::CommandEnd;
+use standin_cluster::{CommandEnd, Private};
+
+use crate::os::instance;
 
 /// The most characters that are kept of a program's last line.
 const LINE_MAX: usize = 400;
@@ -86,6 +88,14 @@ pub(crate) struct Ended {
     pub(crate) output: String,
     /// After a timeout: the session whose processes are being killed.
     pub(crate) killed_session: Option<i32>,
+}
+
+impl Ended {
+    /// `failed (HOW) LINE` for the log; none after a success.
+    pub(crate) fn describe_failure(&self) -> Option<String> {
+        let failure = self.end.failure(&Private::default())?;
+        Some(format!("failed ({}) {}", failure.show(instance::operator()), self.line))
+    }
 }
 
 impl From<CommandEnd> for Ended {

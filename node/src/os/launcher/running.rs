@@ -13,7 +13,7 @@ use nix::libc;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, read};
-use standin_cluster::CommandEnd;
+use standin_cluster::{CommandEnd, Private};
 
 use super::deadlines::NEVER;
 use super::program::{Ended, Kind, Program, last_line};
@@ -118,14 +118,15 @@ impl Running {
             return None;
         }
         let end = match waitpid(self.child.id, Some(WaitPidFlag::WNOHANG)) {
-            Ok(WaitStatus::Exited(_, status)) => self
-                .child
-                .start_error()
-                .map_or(CommandEnd::Exited(status as u8), |error| CommandEnd::NotStarted(error.to_string())),
+            Ok(WaitStatus::Exited(_, status)) => {
+                self.child.start_error().map_or(CommandEnd::Exited(status as u8), |error| {
+                    CommandEnd::NotStarted(Private::new(error.to_string()))
+                })
+            }
             Ok(WaitStatus::Signaled(_, signal, _)) => CommandEnd::Signalled(signal as i32),
             Ok(_) if self.patience().is_zero() => CommandEnd::TimedOut,
             Ok(_) => return None,
-            Err(error) => CommandEnd::Failed(format!("its exit status is unknown: {error}")),
+            Err(error) => CommandEnd::Failed(Private::new(format!("its exit status is unknown: {error}"))),
         };
         // A process in the background may print without end.
         let _ = (0..16).all(|_| self.read());

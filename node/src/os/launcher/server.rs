@@ -17,7 +17,7 @@ use nix::sys::signal::{SigSet, Signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
-use standin_cluster::{CommandEnd, HookConfig};
+use standin_cluster::{CommandEnd, HookConfig, Private};
 use standin_leases::lists::digest;
 
 use super::control::{self, Files, Policy};
@@ -183,7 +183,7 @@ impl Server {
                     program.user.clone().map_or(Ok(()), |user| self.lookups.start(id, user, program.clone()))
                 });
                 if let Err(why) = admitted {
-                    return self.report(Some(id), None, CommandEnd::NotStarted(why).into());
+                    return self.report(Some(id), None, CommandEnd::NotStarted(Private::new(why)).into());
                 }
                 if program.user.is_some() {
                     return;
@@ -209,7 +209,9 @@ impl Server {
             Request::SetCleanup(key, programs) => {
                 match programs.iter().try_for_each(|one| self.check(one, true)) {
                     Ok(()) => drop(self.cleanups.insert(key, programs)),
-                    Err(why) => self.report(None, Some(&key), CommandEnd::NotStarted(why).into()),
+                    Err(why) => {
+                        self.report(None, Some(&key), CommandEnd::NotStarted(Private::new(why)).into())
+                    }
                 }
             }
             Request::Settle(number, is_activated) => {
@@ -280,7 +282,11 @@ impl Server {
                 self.set_busy(queue.as_deref(), true);
                 self.running.push(running);
             }
-            Err(error) => self.report(id, queue.as_deref(), CommandEnd::NotStarted(error.to_string()).into()),
+            Err(error) => self.report(
+                id,
+                queue.as_deref(),
+                CommandEnd::NotStarted(Private::new(error.to_string())).into(),
+            ),
         }
     }
 
@@ -294,8 +300,10 @@ impl Server {
     fn report(&mut self, id: Option<u64>, queue: Option<&str>, ended: Ended) {
         if let Some(id) = id.filter(|_| self.daemon.is_some()) {
             self.buffers.push(&Reply::Ended(id, ended));
-        } else if let Some(queue) = queue.filter(|_| ended.end != CommandEnd::Exited(0)) {
-            let text = format!("{NAME}: a command for {queue} failed ({}) {}", ended.end, ended.line);
+        } else if let Some(queue) = queue
+            && let Some(failure) = ended.describe_failure()
+        {
+            let text = format!("{NAME}: a command for {queue} {failure}");
             log::stderr::write_within(TICK, format!("{}\n", text.trim_end()));
         }
     }

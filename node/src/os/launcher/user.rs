@@ -5,7 +5,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use nix::unistd::{Gid, Group, Uid, User, getgrouplist};
-use standin_cluster::CommandEnd;
+use standin_cluster::{CommandEnd, Private};
 
 use super::program::{Program, UserIds};
 
@@ -106,7 +106,7 @@ impl Lookups {
                 account
                     .map(|it| it.apply(&mut one.program))
                     .map(|()| one.program)
-                    .map_err(CommandEnd::NotStarted),
+                    .map_err(|why| CommandEnd::NotStarted(Private::new(why))),
             )
         };
         self.waiting.extract_if(.., is_over).map(result).collect()

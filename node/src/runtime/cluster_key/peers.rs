@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use standin_cluster::{Reader, Suggested};
 
+use crate::os::instance;
 use crate::runtime::jobs::files::{read_json, write_json};
 
 /// The file's name.
@@ -28,21 +30,39 @@ pub enum Has {
 }
 
 impl Has {
-    /// What keeps such a node out, in words that go on from its name. `key_file` is this node's.
-    pub(crate) fn problem(self, key_file: &Path) -> Option<String> {
-        let file = key_file.display();
+    /// What keeps such a node out, in words that go on from its name.
+    pub(crate) const fn cause(self) -> Option<&'static str> {
+        match self {
+            Self::This | Self::Older => None,
+            Self::Other => Some("has a different key from this node, and is ignored"),
+            Self::None => Some("has no key, and is ignored"),
+        }
+    }
+
+    /// What lets it in. `key_file` names this node's.
+    pub(crate) fn remedy(self, key_file: &str, reader: Reader<'_>) -> Option<String> {
+        let reload = Suggested::elsewhere("reload");
         match self {
             Self::This | Self::Older => None,
             Self::Other => Some(format!(
-                "has a different key from this node, and is ignored: copy {file} from a node that serves to the one that \
-                 does not, and run `standin reload` there; or stop that daemon, delete its /var/lib/standin/nodes, and run \
-                 `standin apply` on one that serves"
+                "copy {key_file} from a node that serves to the one that does not, and run {reload} there; or stop that \
+                 daemon, delete its /var/lib/standin/nodes, and run {} on one that serves",
+                Suggested::elsewhere("apply")
             )),
             Self::None => Some(format!(
-                "has no key, and is ignored: copy {file} there, set `key-file` in its standin.toml, and run \
-                 `standin reload` there; or run `standin apply` here"
+                "copy {key_file} there, set `key-file` in its standin.toml, and run {reload} there; or run {} here",
+                reader.command("apply")
             )),
         }
+    }
+
+    /// Both, for an operator. `key_file` is this node's.
+    pub(crate) fn problem(self, key_file: &Path) -> Option<String> {
+        Some(format!(
+            "{}: {}",
+            self.cause()?,
+            self.remedy(&key_file.to_string_lossy(), instance::operator())?
+        ))
     }
 }
 
@@ -89,7 +109,7 @@ impl Peers {
             return false;
         }
         self.noted.insert(peer, Instant::now());
-        tracing::warn!("{}", crate::os::instance::in_commands(format!("{peer} {what}")));
+        tracing::warn!("{peer} {what}");
         self.peers.insert(peer, has);
         true
     }

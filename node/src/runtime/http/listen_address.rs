@@ -12,8 +12,6 @@ pub(crate) const TAKES: &str = "a port on loopback and the node's own addresses,
 /// For examples: no other program is known for it.
 const PORT: u16 = 4380;
 
-const NO_PORT: &str = "has no port";
-
 /// Where a server listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListenAddress {
@@ -51,7 +49,15 @@ pub(crate) fn read(value: &Value<'_>) -> Result<ListenAddress, InvalidValue> {
     if value.value.is_integer() {
         return Ok(ListenAddress::Port(value.number(1..=65_535)? as u16));
     }
-    read_text(value.value.as_str().unwrap_or(value.written))
+    read_text(text_of(value))
+}
+
+fn text_of<'a>(value: &Value<'a>) -> &'a str {
+    value.value.as_str().unwrap_or(value.written)
+}
+
+fn lacks_port(text: &str) -> bool {
+    text.trim().parse::<IpAddr>().is_ok()
 }
 
 /// The same for an option whose port alone stands for that port at `default`.
@@ -60,7 +66,7 @@ pub(crate) fn read_or_port(value: &Value<'_>, default: IpAddr) -> Result<SocketA
         Ok(ListenAddress::Port(port)) => Ok(SocketAddr::new(default, port)),
         Ok(ListenAddress::Socket(address)) => Ok(address),
         // The guess would add the port of the metrics to an address that has none.
-        Err(invalid) if invalid.what.ends_with(NO_PORT) => Err(InvalidValue::says(invalid.what)),
+        Err(invalid) if lacks_port(text_of(value)) => Err(InvalidValue::says(invalid.what)),
         Err(invalid) => Err(invalid),
     }
 }
@@ -73,7 +79,7 @@ fn read_text(text: &str) -> Result<ListenAddress, InvalidValue> {
     if let Some(address) = address_with_port(text) {
         return Ok(ListenAddress::Socket(address));
     }
-    let what = if text.parse::<IpAddr>().is_ok() { NO_PORT } else { "is not an address with a port" };
+    let what = if lacks_port(text) { "has no port" } else { "is not an address with a port" };
     let invalid = InvalidValue::says(format!("`{}` {what}", text.escape_debug()));
     Err(invalid.or_meant(meant(text).map(|meant| format!("\"{meant}\""))))
 }

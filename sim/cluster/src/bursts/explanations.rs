@@ -3,8 +3,14 @@
 //! The fault comes long after the start, lasts for eight seconds, and is then repaired. Each entry must name its kind and its host,
 //! or a failback, or say that the node cannot know. Its downtime must be the client's.
 
+use std::net::IpAddr;
+
 use standin_base::time::Duration;
-use standin_cluster::{MoveRecord, MoveStage};
+use standin_cluster::{Cause, MissingService, MoveRecord, MoveStage, Reader};
+use standin_leases::addresses::family::Family;
+use standin_leases::addresses::link_problem::{LinkProblem, Verdict};
+use standin_leases::addresses::reason::{Obstacle, Reason};
+use standin_leases::addresses::service_fault::ServiceFault;
 use standin_sim_engine::kit_helpers;
 use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::availability::history::Sighting;
@@ -42,37 +48,83 @@ const PLACES: [(u32, bool, u32); 8] = [
 /// How many runs there are.
 pub const EXPLANATIONS: usize = KINDS.len() * PLACES.len() * 4;
 
-const LOST: &[&str] =
-    &["was lost", "had lost the majority", "had lost its permit", "the cluster had no quorum"];
-const IGNORANCE: &[&str] = &[
-    "while this node",
-    "was not running",
-    "when this node reached it",
-    "when the daemon on this node started",
-];
-const FAILBACK: &[&str] = &["can serve again", "which it prefers"];
+/// Whether the node says that it could not see what happened.
+fn is_ignorance(cause: &Cause) -> bool {
+    matches!(cause, Cause::WhileIsolated { .. })
+        || matches!(cause.innermost(), Cause::PartnerMayHaveServed | Cause::OutOfSight { .. })
+        || cause.is_unobserved()
+}
 
-/// The reasons that are true of a kind of fault.
-fn true_reasons(kind: &Kind) -> &'static [&'static str] {
-    match kind.name {
-        "power" | "crash" => &["was lost"],
-        "stop" | "restart" => &["was shutting down"],
-        // A peer records the move before the stall is over.
-        "pause" | "suspend" => &["was lost", "stalled for"],
-        // With one network, these take the heartbeats too.
-        "cable" => &["had no link", "was lost", "had lost the majority"],
-        "network-restart" => &["had no link", "was lost", "had lost the majority", "vanished from"],
-        "uplink" => &["has no working uplink", "was lost", "had lost the majority"],
-        "port" => &["is cut off from its network", "was lost", "had lost the majority"],
-        "route" => &["default route", "own IPv6 address", "own address", "had no link", "vanished from"],
-        "own-address" => &["own IPv4 address", "own address", "was lost", "had lost the majority"],
-        "isolation" | "link" | "one-way" => LOST,
-        "service" => &["check web is down"],
-        "unit-crash" | "broken-unit" | "dying-unit" => &["unit db.service has failed"],
-        "drain" => &["was drained"],
-        "move" => &["moved by hand"],
-        _ => &[],
+fn says_lost(cause: &Cause) -> bool {
+    matches!(cause.obstacle(), Some(Obstacle::Lost { .. }))
+}
+
+/// Whether the holder's heartbeats have stopped, from either side.
+fn says_silence(cause: &Cause) -> bool {
+    says_lost(cause) || matches!(cause.obstacle(), Some(Obstacle::NoQuorum))
+}
+
+fn says_no_link(cause: &Cause) -> bool {
+    matches!(cause.obstacle(), Some(Obstacle::NoLink { .. }))
+        || matches!(cause.reason(), Some(Reason::OtherInterface { .. }))
+}
+
+fn says_unit_failed(cause: &Cause, name: &str) -> bool {
+    if let Cause::ServiceDown { missing: MissingService::UnitFailed(unit) } = cause.innermost() {
+        return unit == name;
     }
+    let fault = cause.obstacle().and_then(Obstacle::fault);
+    matches!(fault, Some(ServiceFault::UnitFailed { unit, .. }) if unit == name)
+}
+
+/// Whether a cause is true of a kind of fault.
+fn is_true_of(kind: &Kind, cause: &Cause) -> bool {
+    let obstacle = cause.obstacle();
+    let problem =
+        if let Some(Obstacle::Unreachable { problem, .. }) = obstacle { Some(problem) } else { None };
+    let verdict = problem.and_then(LinkProblem::verdict);
+    let has_vanished = matches!(cause.reason(), Some(Reason::Restored { .. }));
+
+    match kind.name {
+        "power" | "crash" => says_lost(cause),
+        "stop" | "restart" => matches!(obstacle, Some(Obstacle::ShuttingDown)),
+        // A peer records the move before the stall is over.
+        "pause" | "suspend" => says_lost(cause) || matches!(cause.innermost(), Cause::Stalled { .. }),
+        // With one network, these take the heartbeats too.
+        "cable" => says_no_link(cause) || says_silence(cause),
+        "network-restart" => says_no_link(cause) || says_silence(cause) || has_vanished,
+        "uplink" => problem == Some(&LinkProblem::Other(host::NO_UPLINK.into())) || says_silence(cause),
+        "port" => verdict == Some(Verdict::CutOff) || says_silence(cause),
+        "route" => {
+            let has_lost_route = matches!(verdict, Some(Verdict::LostRoute | Verdict::LostIpv4Route));
+            let has_lost_address = matches!(verdict, Some(Verdict::LostAddress(None | Some(Family::V6))));
+            has_lost_route || has_lost_address || says_no_link(cause) || has_vanished
+        }
+        "own-address" => {
+            matches!(verdict, Some(Verdict::LostAddress(None | Some(Family::V4)))) || says_silence(cause)
+        }
+        "isolation" | "link" | "one-way" => {
+            says_silence(cause)
+                || matches!(obstacle, Some(Obstacle::PermitLost))
+                || matches!(cause, Cause::NoQuorum { .. })
+        }
+        "service" => cause.failed_checks().contains(&"web"),
+        "unit-crash" | "broken-unit" | "dying-unit" => says_unit_failed(cause, "db.service"),
+        "drain" => matches!(obstacle, Some(Obstacle::Drained { .. })),
+        "move" => matches!(cause.reason(), Some(Reason::Manual)),
+        _ => false,
+    }
+}
+
+/// The nodes that a cause names: the former holder, and the one that has drained or outscored it.
+fn named_nodes(cause: &Cause) -> Vec<IpAddr> {
+    let mut nodes = Vec::from_iter(cause.blamed_node());
+    if let Some(Obstacle::Drained { from: Some(other) } | Obstacle::LowerScore { best: (other, _), .. }) =
+        cause.obstacle()
+    {
+        nodes.extend(other.address());
+    }
+    nodes
 }
 
 fn cluster(kind: &Kind, (nodes, has_witness): (u32, bool), networks: &str, is_group: bool) -> Setup {
@@ -112,22 +164,22 @@ fn wrong_reason(
     fault: &Fault,
     at: HostId,
     entry: &MoveRecord,
-    name: impl Fn(HostId) -> String,
+    own_address: impl Fn(HostId) -> IpAddr,
 ) -> Option<&'static str> {
-    let says = |phrases: &[&str]| phrases.iter().any(|phrase| entry.why.contains(phrase));
     let Target::One(victim) = fault.host else { unreachable!("it strikes one host") };
     let is_cut = fault.kind.takes.contains(&PEERS);
-    if says(IGNORANCE) {
+    if is_ignorance(&entry.why) {
         (at != victim && !is_cut).then_some("does not know, although nothing kept it from seeing that")
-    } else if says(FAILBACK) {
-        (entry.to != Some(0) || !entry.why.contains(&name(HostId(0)))).then_some("is no failback")
-    } else if !says(true_reasons(fault.kind)) {
+    } else if let Some(Reason::Failback(node) | Reason::Preferred(node)) = entry.why.reason() {
+        (entry.to != Some(0) || node.address() != Some(own_address(HostId(0)))).then_some("is no failback")
+    } else if !is_true_of(fault.kind, &entry.why) {
         Some("names another kind of fault")
     } else {
         // A broken link has two ends, and the host of a move or a repair is that of the entry.
-        let is_named = entry.why.contains(&name(victim))
+        let named = named_nodes(&entry.why);
+        let is_named = named.contains(&own_address(victim))
             || is_cut
-            || entry.to == Some(victim.0) && !entry.why.contains("node ");
+            || (entry.to == Some(victim.0) && named.is_empty());
         (!is_named).then_some("names another host")
     }
 }
@@ -137,7 +189,7 @@ fn is_true_downtime(kind: &Kind, entry: &MoveRecord, actual: Duration) -> bool {
     let shortfall = if kind.needs == Some(UNIT) { UNIT_TOLERANCE } else { TOLERANCE };
     let excess = if entry.at_most {
         BOUND_TOLERANCE
-    } else if entry.why.contains("was lost") {
+    } else if says_lost(&entry.why) {
         SILENCE_TOLERANCE
     } else {
         TOLERANCE
@@ -170,7 +222,7 @@ pub fn wrong_explanations(number: usize) -> Vec<String> {
     burst.wait(&mut player, LASTING);
 
     let net = if networks == "1" { Net::Public } else { Net::Private };
-    let name = |host: HostId| format!("node {}", kit_helpers::usual_address(net, false, host.0));
+    let own_address = |host: HostId| kit_helpers::usual_address(net, false, host.0);
     let mut wrong = Vec::new();
     for (address, history) in player.world().client_history() {
         let gaps = gaps(&history);
@@ -184,15 +236,16 @@ pub fn wrong_explanations(number: usize) -> Vec<String> {
                 let actual: Vec<Duration> = gaps.iter().filter(is_same).map(|(.., gap)| *gap).collect();
                 let is_true =
                     actual.is_empty() || actual.iter().any(|gap| is_true_downtime(kind, entry, *gap));
-                let doubt =
-                    wrong_reason(&fault, at, entry, name).or((!is_true).then_some("has another downtime"));
+                let doubt = wrong_reason(&fault, at, entry, own_address)
+                    .or((!is_true).then_some("has another downtime"));
                 if let Some(doubt) = doubt {
-                    let MoveRecord { why, downtime, .. } = entry;
+                    let why = entry.why.describe(Reader::OPERATOR);
+                    let downtime = entry.downtime;
                     wrong.push(format!(
                         "\"{why}\" for {address} on {at} {doubt}: {downtime:?} for {actual:?}"
                     ));
                 }
-                if !IGNORANCE.iter().any(|phrase| entry.why.contains(phrase)) {
+                if !is_ignorance(&entry.why) {
                     unexplained.retain(|gap| !is_same(gap));
                 }
             }

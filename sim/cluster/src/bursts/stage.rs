@@ -56,6 +56,16 @@ pub struct Injection {
     pub begin: String,
     /// The step that repairs it.
     pub end: String,
+    /// Its kind in an operator's words, with a placeholder for the peer.
+    template: String,
+}
+
+impl Injection {
+    /// Its kind in an operator's words, which call the peer that it concerns `peer`.
+    #[must_use]
+    pub fn words_with_peer(&self, peer: &str) -> String {
+        self.template.replace("PEER", peer)
+    }
 }
 
 /// Where `standin status` shows that something has changed for the worse.
@@ -240,10 +250,10 @@ impl Stage {
                 _ => action,
             }
         };
-        let words = |peer| kind.words.replace("PEER", peer).replace("SERVICE", service);
+        let template = kind.words.replace("SERVICE", service);
         Injection {
-            name: words("a peer"),
-            words: words(self.role(peer).words()),
+            name: template.replace("PEER", "a peer"),
+            words: template.replace("PEER", self.role(peer).words()),
             host,
             role: self.role(host).words(),
             shares_role: self
@@ -252,6 +262,7 @@ impl Stage {
                 .any(|other| *other != host && self.role(*other) == self.role(host)),
             begin: action(kind.begin, "check-fail"),
             end: action(kind.end.unwrap_or_default(), "check-fine"),
+            template,
         }
     }
 

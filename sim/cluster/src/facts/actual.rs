@@ -196,7 +196,7 @@ impl<M: Simulated> View<'_, M> {
             "problems: {}; warnings: {}; risks: {}; addresses without a holder: {}",
             comma_list(problems),
             words(&WARNINGS, &status.warnings),
-            words(&RISKS, &status.typed_risks()),
+            words(&RISKS, &status.risks()),
             unserved.count()
         )
     }

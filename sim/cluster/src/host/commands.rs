@@ -1,7 +1,7 @@
 //! When and how a simulated host's checks and hooks end.
 
 use standin_base::time::Duration;
-use standin_cluster::{CheckConfig, CommandEnd, Config, Done, Probe};
+use standin_cluster::{CheckConfig, CommandEnd, Config, Done, Private, Probe};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, World};
@@ -22,12 +22,15 @@ pub(super) fn run_check(
     let is_process = probe.watches_process();
     let takes = world.draw_effort(if is_process { QUICK } else { COMMAND });
     if is_mistyped(probe) {
-        return (takes, Done::Command(CommandEnd::NotStarted("no such file".to_owned()), String::new()));
+        return (
+            takes,
+            Done::Command(CommandEnd::NotStarted(Private::new("no such file")), Private::default()),
+        );
     }
     let (faults, checks) = (faults(world, host), &active_config(world, host).checks);
     let (takes, done) = if faults.stopped.contains(name) || needs_units(probe) {
         let end = if is_process { CommandEnd::NoProcess } else { CommandEnd::Exited(1) };
-        (takes, Done::Command(end, String::new()))
+        (takes, Done::Command(end, Private::default()))
     } else {
         let fault = faults.checks.get(name).copied();
         command(takes, fault.or_else(|| script_faults::of_checks(&world.host(host).scripts)), timeout)
@@ -39,7 +42,7 @@ pub(super) fn run_check(
     {
         return (
             takes,
-            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), String::new()),
+            Done::Command(CommandEnd::Exited((*end == CommandEnd::Exited(0)).into()), Private::default()),
         );
     }
     (takes, done)
@@ -107,7 +110,7 @@ fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (D
         Some(ScriptFault::Hangs) => (timeout, 0),
     };
     let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
-    (takes.min(timeout), Done::Command(end, String::new()))
+    (takes.min(timeout), Done::Command(end, Private::default()))
 }
 
 /// The names of the `stored` checks that have the same probe in `config`.

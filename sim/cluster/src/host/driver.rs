@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use standin_base::defence::{Claim, Defence, Packet};
 use standin_base::time::Instant;
-use standin_cluster::{Fact, Fence, FenceInstructor, OtherHolder};
+use standin_cluster::{Fact, Fence, FenceInstructor, OtherHolder, Private};
 use standin_leases::{Plant, Plants};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
@@ -48,8 +48,8 @@ pub(super) fn turned(world: &mut World<impl Simulated>, host: HostId, now: Insta
         *it = Driver { life, ..Driver::default() };
     }
     // It stays attached while the daemon does not rely on it.
-    let has_packet_fence =
-        cluster.fence() == Some(Fence::Packets) || cluster.fence_fallback() == Some(FENCE_DEFEATED);
+    let has_packet_fence = cluster.fence() == Some(Fence::Packets)
+        || cluster.fence_fallback().map(Private::for_operator) == Some(FENCE_DEFEATED);
     let mut instructions = it.instructor.follow(cluster, has_packet_fence);
     if let Some(cover) = instructions.cover.as_mut().filter(|cover| !cover.addresses.is_empty())
         && plants.has(Plant::AddedAddressIsNotFenced)

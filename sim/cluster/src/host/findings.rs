@@ -11,6 +11,8 @@ use crate::settings::Layout;
 
 /// Why a packet fence that was defeated is not effective.
 pub(super) const FENCE_DEFEATED: &str = "another program's filter runs first";
+/// What a simulated host reports of a bridge without an uplink.
+pub(crate) const NO_UPLINK: &str = "has no working uplink";
 
 /// What a daemon finds when it reads its packet fence back.
 pub(crate) fn packet_fence_state(
@@ -28,7 +30,7 @@ pub(crate) fn packet_fence_state(
 /// What a daemon finds when it looks at its bridges.
 pub(crate) fn interface_problems(interfaces: &[String], lacks_uplink: bool) -> Fact {
     let bridges = interfaces.iter().filter(|_| lacks_uplink);
-    Fact::InterfaceProblems(bridges.map(|name| (name.clone(), "has no working uplink".to_owned())).collect())
+    Fact::InterfaceProblems(bridges.map(|name| (name.clone(), NO_UPLINK.to_owned())).collect())
 }
 
 pub(super) fn find_holders(world: &mut World<impl Simulated>, host: HostId, places: &[host::Placed]) -> Done {

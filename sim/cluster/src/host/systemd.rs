@@ -7,7 +7,7 @@ use std::fmt;
 use standin_base::sorted::SortedMap;
 use standin_base::text::Problem;
 use standin_base::time::Duration;
-use standin_cluster::{CommandEnd, Done, Fact};
+use standin_cluster::{CommandEnd, Done, Fact, Private};
 use standin_sim_engine::scenario::words::{Words, word_of};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -257,8 +257,8 @@ fn effort(world: &mut World<impl Simulated>, host: HostId, unit: &str) -> [Durat
 /// The end of a `systemctl` whose job takes so long.
 fn answer(world: &World<impl Simulated>, host: HostId, unit: &str, takes: Duration) -> (Duration, Done) {
     match faults(world, host).units.get(unit) {
-        Some(UnitEvent::Interrupted) => (COMMAND.0, Done::Command(CommandEnd::Exited(1), String::new())),
-        _ => (takes, Done::Command(CommandEnd::Exited(0), String::new())),
+        Some(UnitEvent::Interrupted) => (COMMAND.0, Done::Command(CommandEnd::Exited(1), Private::default())),
+        _ => (takes, Done::Command(CommandEnd::Exited(0), Private::default())),
     }
 }
 
@@ -282,7 +282,7 @@ pub(super) fn start(world: &mut World<impl Simulated>, host: HostId, unit: Strin
     let (now, [takes, _], before) = (world.now(), effort(world, host, &unit), run_of(world, host, &unit));
     let before = before.filter(|run| run.lost_part.is_none() || run.down.is_some());
     if fails_to_start(world, host, &unit) {
-        return (takes, Done::Command(CommandEnd::Exited(1), String::new()));
+        return (takes, Done::Command(CommandEnd::Exited(1), Private::default()));
     }
     if before.is_none_or(|run| run.down.is_some()) {
         count_service_start(world, host);

@@ -4,6 +4,7 @@ use super::report::{Paint, indented, section};
 use super::{Program, options::Sim};
 use crate::campaign::doubts::NONDETERMINISM;
 use crate::campaign::prepare;
+use crate::check::ENDLESS_WORK;
 use crate::circumstances::{Circumstances, named_hosts};
 use crate::kit::{Kit, WrongSetting};
 use crate::outcome::{Outcome, Verdict};
@@ -29,7 +30,7 @@ pub(super) fn told<K: Kit>(
 ) -> Result<String, WrongSetting> {
     let Some(at) = outcome.failed_at else { return Ok(String::new()) };
     let (kit, plan) = prepare::<K>(outcome.seed, overrides)?;
-    let is_flood = outcome.verdict.signature().ends_with("endless-work");
+    let is_flood = outcome.verdict.violates(ENDLESS_WORK);
     let from = Moment(at.0.saturating_sub(if is_flood { 100 } else { BEFORE }));
     let (again, calls) = calls_of_panic(|| play_in(Run::recorded(kit, &plan.setup), &plan, from));
     if again.hash != outcome.hash {

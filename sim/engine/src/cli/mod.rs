@@ -22,6 +22,7 @@ pub mod campaign;
 mod campaign_file;
 mod checkpoint;
 mod checks;
+mod figure_keys;
 mod lead_up;
 mod merge;
 pub mod option_values;

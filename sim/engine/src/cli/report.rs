@@ -9,6 +9,7 @@ use standin_base::time::Duration;
 use textwrap::core::Word;
 use textwrap::wrap_algorithms::wrap_first_fit;
 
+use super::figure_keys;
 use crate::campaign::{Addresses, Percentiles, Worst};
 use crate::check::SOMETIMES;
 use crate::explanation::SplitBrain;
@@ -188,9 +189,6 @@ pub fn figures(figures: &BTreeMap<&'static str, Vec<u64>>) -> String {
     percentiles(&all.collect())
 }
 
-/// What the names of figures, which are keys in JSON, call split brain.
-pub(super) const SERVED_TWICE: &str = "served twice";
-
 /// [`figures`], of which only the percentiles are known.
 pub fn percentiles<S: AsRef<str>>(figures: &BTreeMap<S, Percentiles>) -> String {
     if figures.is_empty() {
@@ -200,7 +198,7 @@ pub fn percentiles<S: AsRef<str>>(figures: &BTreeMap<S, Percentiles>) -> String 
     let mut rows = vec![head.map(str::to_owned).to_vec()];
     for (what, &Percentiles { n, min, median, p99, max }) in figures {
         let spans = [min, median, p99, max].map(measured);
-        let what = what.as_ref().replace(SERVED_TWICE, "split brain").replace("slot out", "slot downtime");
+        let what = figure_keys::label(what.as_ref());
         rows.push([vec![what, grouped(n)], spans.to_vec()].concat());
     }
     columns(&rows)

@@ -13,7 +13,7 @@ use crate::plan::Plan;
 use crate::reruns::play_plan;
 use crate::run::Run;
 use crate::scenario::Scenario;
-use crate::scenario::run::play;
+use crate::scenario::run::judge;
 use crate::shrink::scenario::Frame;
 use crate::shrink::{Shrunk, causes, shrink, shrink_by, shrink_with};
 
@@ -50,14 +50,14 @@ pub(super) fn scenario<K: Kit>(
     kit: K,
     scenario: &Scenario<K::Action, K::Fact>,
 ) -> u8 {
-    let played = play(kit, scenario, false);
-    let status = played.outcome.verdict.exit_status();
-    if played.outcome.verdict == Verdict::Passed {
+    let judged = judge(kit, scenario);
+    let status = judged.played.outcome.verdict.exit_status();
+    if judged.played.outcome.verdict == Verdict::Passed {
         eprintln!("{name} passes: there is nothing to shrink");
         return status;
     }
     let spinner = spinner(format!("{name}: {} steps", scenario.steps.len()));
-    let text = Frame::split::<K>(scenario, &played).and_then(|(frame, plan, first)| {
+    let text = Frame::split::<K>(scenario, &judged).and_then(|(frame, plan, first)| {
         let (steps, play) = (plan.steps.len(), |run: Run<K>, plan: &Plan<K::Action>| frame.play(run, plan));
         let shrunk = shrink_with::<K>(plan, first, &play, |plan| show(&spinner, plan, steps))?;
         let heading = heading(&shrunk, steps, &format!("{} scenario run {}", program.name, quoted(name)));

@@ -8,12 +8,13 @@ use standin_base::time::Duration;
 use super::options::{Sim, families};
 use super::output_file::AtomicFile;
 use super::report::{
-    FIGURES, Paint, SERVED_TWICE, addresses, facts, figures, grouped, indented, long, measured, paragraph,
-    rate, section, spinner, tally,
+    FIGURES, Paint, addresses, facts, figures, grouped, indented, long, measured, paragraph, rate, section,
+    spinner, tally,
 };
 use super::trace_view::Traced;
-use super::{Program, Refusal, campaign, lead_up, print, shrink, story, wall_clock};
+use super::{Program, Refusal, campaign, figure_keys, lead_up, print, shrink, story, wall_clock};
 use crate::campaign::{prepare, run_twice};
+use crate::check::DETERMINISM;
 use crate::explanation::{Explanation, SplitBrain};
 use crate::kit::Kit;
 use crate::outcome::{Outcome, Verdict};
@@ -134,7 +135,7 @@ fn header<K: Kit>(paint: Paint, kit: &K, plan: &Plan<K::Action>, args: &Sim) -> 
 fn verdict<K: Kit>(paint: Paint, outcome: &Outcome, explanation: &Explanation, verbose: bool) -> String {
     let how = match &outcome.verdict {
         Verdict::Passed => return passed(paint, outcome, explanation, verbose),
-        Verdict::Broken(_) => outcome.verdict.signature().replacen(": ", "  ", 1),
+        Verdict::Broken(violation) => format!("{}  {}", violation.kind.name(), violation.checker),
         Verdict::Crash(_) => "crash".to_owned(),
     };
     let rows = [
@@ -182,7 +183,8 @@ fn measurements(paint: Paint, outcome: &Outcome, explanation: &Explanation, verb
     }
     // Beside addresses, the figures about split brain explain its column; the others are for developers.
     let mut shown = outcome.figures.clone();
-    shown.retain(|what, _| verbose || outcome.addresses.is_empty() || what.contains(SERVED_TWICE));
+    shown
+        .retain(|what, _| verbose || outcome.addresses.is_empty() || figure_keys::is_about_split_brain(what));
     text += &section(paint, FIGURES, &figures(&shown));
     let mut exits = explanation.exits(&outcome.exits);
     if !verbose && exits.len() > EXITS_SHOWN {
@@ -216,7 +218,7 @@ fn counters(paint: Paint, outcome: &Outcome, cpu: Wall) -> String {
 
 /// The trace hash, and the commands to go on with.
 fn footer(program: Program<'_>, args: &Sim, outcome: &Outcome) -> String {
-    let repeats = args.check_determinism && outcome.verdict.signature() != "safety: determinism";
+    let repeats = args.check_determinism && !outcome.verdict.violates(DETERMINISM);
     let repeats = if repeats { ", the same in two runs" } else { "" };
     let mut text = format!("\ntrace hash {:016x}{repeats}\n", outcome.hash);
     text += &format!("run again: {}\n", args.again_with(program, outcome.protocol, outcome.seed));

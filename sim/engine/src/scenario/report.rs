@@ -37,7 +37,7 @@ pub struct Report {
 pub(crate) fn report_on<K: Kit>(mut run: Run<K>, scenario: ScenarioOf<K>, text: &str) -> Report {
     let explanation = run.explain();
     let mut names = Names::of_settings::<K>(text);
-    let Played { kept, outcome } = play_noting_names(run, &scenario, Some(&mut names));
+    let Played { kept, outcome } = play_noting_names(run, &scenario, Some(&mut names)).played;
     // All of them did, in their order, if the run passed; no other has a snapshot.
     let kept_at = scenario.expectations.iter().zip(&kept).map(|(one, kept)| one.since + kept.after).collect();
     let explained = outcome.verdict.explained::<K>();

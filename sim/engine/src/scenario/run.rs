@@ -38,6 +38,13 @@ pub struct Played {
     pub kept: Vec<Kept>,
 }
 
+/// What came of a scenario, with what the stable [`Played`] has no field for.
+pub(crate) struct Judged {
+    pub(crate) played: Played,
+    /// The line of the expectation that failed, if one did.
+    pub(crate) failed_line: Option<usize>,
+}
+
 /// Plays a scenario to its end, or to the first promise that breaks.
 ///
 /// A `heal` with no action after it demands what the heal at a campaign's end demands, if the run
@@ -50,7 +57,12 @@ pub fn play<K: Kit>(kit: K, scenario: &Scenario<K::Action, K::Fact>, keep_trace:
 /// [`play`] in a run that has not begun, with all that it was made to keep.
 #[must_use]
 pub fn play_in<K: Kit>(run: Run<K>, scenario: &Scenario<K::Action, K::Fact>) -> Played {
-    play_noting_names(run, scenario, None)
+    play_noting_names(run, scenario, None).played
+}
+
+/// [`play`] without a trace, which also tells which expectation failed.
+pub(crate) fn judge<K: Kit>(kit: K, scenario: &Scenario<K::Action, K::Fact>) -> Judged {
+    play_noting_names(Run::new(kit, &scenario.setup, false), scenario, None)
 }
 
 /// [`play_in`], which also records the names that the steps and expectations use, and those that exist.
@@ -59,9 +71,14 @@ pub(super) fn play_noting_names<K: Kit>(
     mut run: Run<K>,
     scenario: &Scenario<K::Action, K::Fact>,
     mut names: Option<&mut Names>,
-) -> Played {
+) -> Judged {
     let mut applied = 0;
-    let mut watch = Watch::<K> { expectations: &scenario.expectations, open: Vec::new(), kept: Vec::new() };
+    let mut watch = Watch::<K> {
+        expectations: &scenario.expectations,
+        open: Vec::new(),
+        kept: Vec::new(),
+        failed_line: None,
+    };
     run.may_exit = scenario.may_exit;
     let moved = guarded(|| {
         if scenario.starts {
@@ -97,7 +114,8 @@ pub(super) fn play_noting_names<K: Kit>(
     }
     watch.kept.sort_by_key(|&(place, _)| place);
     let outcome = run.outcome(moved.err().map(Verdict::Crash));
-    Played { outcome, kept: watch.kept.into_iter().map(|(_, kept)| kept).collect() }
+    let kept = watch.kept.into_iter().map(|(_, kept)| kept).collect();
+    Judged { played: Played { outcome, kept }, failed_line: watch.failed_line }
 }
 
 impl<A: Clone, F> Scenario<A, F> {
@@ -121,6 +139,7 @@ struct Watch<'s, K: Kit> {
     /// Places of those undecided, and since when each holds that has to last.
     open: Vec<(usize, Option<Duration>)>,
     kept: Vec<(usize, Kept)>,
+    failed_line: Option<usize>,
 }
 
 impl<K: Kit> Watch<'_, K> {
@@ -170,6 +189,7 @@ impl<K: Kit> Watch<'_, K> {
                     if let Some(actual) = run.kit.actual(&run.world, &one.fact, &seen) {
                         violation.what += &format!(": {actual}");
                     }
+                    self.failed_line.get_or_insert(one.line);
                     run.fail(violation);
                 }
             }
@@ -184,6 +204,7 @@ impl<K: Kit> Watch<'_, K> {
             && let Some(&(place, _)) = self.open.first()
         {
             let one = &self.expectations[place];
+            self.failed_line = Some(one.line);
             run.fail(Violation::liveness(CHECKER, said(one, "the run is over before that")));
         }
     }

@@ -10,7 +10,7 @@ use super::parse::{ScenarioOf, parse, parse_variants};
 use super::report::{Report, report_on};
 use super::run::{CHECKER, play, play_noting_names};
 use super::variants::{Catches, Variant, Variants};
-use crate::check::Violation;
+use crate::check::{DETERMINISM, Violation};
 use crate::kit::Kit;
 use crate::outcome::{Outcome, Verdict};
 use crate::run::Run;
@@ -42,7 +42,7 @@ pub(super) fn run<K: Kit>(text: &str, show: Show, seeds: u64) -> Result<Report, 
     for variant in file.variants.runs(file.own().seed, seeds).skip(1) {
         let (scenario, mut names) = (file.scenario(variant)?, Names::default());
         let run = Run::new(kit_for::<K>(&scenario)?, &scenario.setup, false);
-        let outcome = play_noting_names(run, &scenario, Some(&mut names)).outcome;
+        let outcome = play_noting_names(run, &scenario, Some(&mut names)).played.outcome;
         names.skipped_steps().for_each(|warning| *skipped.entry(warning).or_default() += 1);
         if outcome.verdict != Verdict::Passed {
             failed.push(variant);
@@ -137,7 +137,7 @@ impl<K: Kit> File<'_, K> {
         }
         if report.outcome.verdict == Verdict::Passed {
             let what = "the run failed, and passed when it was repeated".to_owned();
-            report.outcome.verdict = Verdict::Broken(Violation::safety("determinism", what));
+            report.outcome.verdict = Verdict::Broken(Violation::safety(DETERMINISM, what));
         }
         Ok(report)
     }

@@ -3,13 +3,13 @@
 use standin_base::time::Duration;
 
 use crate::kit::Kit;
-use crate::outcome::{Outcome, Verdict};
+use crate::outcome::Outcome;
 use crate::plan::{Plan, Setup, StepAction};
 use crate::reruns::new_run;
 use crate::run::Run;
 use crate::scenario::Scenario;
 use crate::scenario::parse::parse;
-use crate::scenario::run::{CHECKER, Played, play_in};
+use crate::scenario::run::{CHECKER, Judged, play_in};
 use crate::world::fault::Fault;
 
 /// The family that marks the step to which the failed expectation belongs.
@@ -32,12 +32,13 @@ enum Ending<A> {
 }
 
 impl<A: Clone + PartialEq + std::fmt::Display> Frame<A> {
-    /// Splits a scenario that failed as in `played`, and drops the expectations that did not fail. Also returns the outcome
+    /// Splits a scenario that failed as in `judged`, and drops the expectations that did not fail. Also returns the outcome
     /// of what is left; nothing if that does not fail in the same way.
     pub(crate) fn split<K: Kit<Action = A>>(
         scenario: &Scenario<A, K::Fact>,
-        played: &Played,
+        judged: &Judged,
     ) -> Option<(Self, Plan<A>, Outcome)> {
+        let Judged { played, failed_line } = judged;
         let (setup, verdict) = (&scenario.setup, &played.outcome.verdict);
         let whole = Plan {
             setup: setup.clone(),
@@ -46,7 +47,7 @@ impl<A: Clone + PartialEq + std::fmt::Display> Frame<A> {
             heal_at: scenario.end,
         };
         let mut candidates = Vec::new();
-        if matches!(verdict, Verdict::Broken(violation) if violation.checker == CHECKER) {
+        if verdict.violates(CHECKER) {
             for expectation in &scenario.expectations {
                 let mut plan = whole.clone();
                 let step = expectation.steps.checked_sub(1).map(|place| {
@@ -57,7 +58,7 @@ impl<A: Clone + PartialEq + std::fmt::Display> Frame<A> {
                     .kept
                     .iter()
                     .any(|kept| kept.line == expectation.line && kept.text == expectation.text);
-                if !is_kept && verdict.what().starts_with(&format!("line {}:", expectation.line)) {
+                if !is_kept && *failed_line == Some(expectation.line) {
                     let text = expectation.text.clone();
                     candidates.push((Ending::Expectation { text, setup: setup.clone(), step }, plan));
                 }

@@ -3,7 +3,7 @@ use super::*;
 use crate::check::Violation;
 use crate::plan::Step;
 use crate::run::Run;
-use crate::scenario::run::play;
+use crate::scenario::run::judge;
 use crate::test_protocol::{Poke, TickerKit};
 use crate::world::fault::{Fault, Target};
 use crate::world::ids::HostId;
@@ -70,8 +70,8 @@ fn a_step_that_only_shifts_random_draws_is_no_cause() {
 
 fn shrunk_scenario(text: &str) -> String {
     let scenario = parse::<TickerKit>(text).unwrap_or_else(|why| panic!("{why}"));
-    let played = play(TickerKit::new(&scenario.setup).unwrap(), &scenario, false);
-    let (frame, plan, first) = Frame::split::<TickerKit>(&scenario, &played).expect("it fails again");
+    let judged = judge(TickerKit::new(&scenario.setup).unwrap(), &scenario);
+    let (frame, plan, first) = Frame::split::<TickerKit>(&scenario, &judged).expect("it fails again");
     let shrunk = shrink_with::<TickerKit>(plan, first, &|run, plan| frame.play(run, plan), |_| {});
     frame.text::<TickerKit>(&shrunk.expect("it fails").plan)
 }

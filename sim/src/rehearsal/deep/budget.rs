@@ -8,7 +8,7 @@ use standin_sim_cluster::player::Player;
 use super::Subject;
 use crate::kit::Kit as _;
 use crate::rehearsal::Rehearsal;
-use crate::rehearsal::troubles::{SPLIT, Trouble};
+use crate::rehearsal::troubles::{SPLIT, TWO_HOSTS, Trouble};
 use crate::scenario::command::prepare;
 
 /// The simulated events of the whole command. Unlike a time, it gives the same report on every machine.
@@ -113,7 +113,7 @@ impl Budget {
             // `at 6000ms service-stop n3 app.service`
             let step: Vec<_> = trouble.steps.lines().next().unwrap_or_default().split(' ').collect();
             let (host, service) = match step[..] {
-                [_, _, "service-stop" | "service-hang", host, service] if !trouble.what.contains(", ") => {
+                [_, _, "service-stop" | "service-hang", host, service] if trouble.kind.name != TWO_HOSTS => {
                     (host, service)
                 }
                 // Their own order begins with the halves that leave no majority.

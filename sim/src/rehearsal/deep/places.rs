@@ -56,9 +56,9 @@ impl Deep {
             first.host != fault.host && fault.begin.split(' ').any(|word| word == first.host.to_string())
         };
         if self.is_pair() {
-            fault.name.replace("a peer", "its peer")
+            fault.words_with_peer("its peer")
         } else if first.is_some_and(concerns) {
-            fault.name.replace("a peer", "the first host")
+            fault.words_with_peer("the first host")
         } else {
             fault.words.clone()
         }

@@ -18,12 +18,13 @@
 //! A probe counts towards `at-once`, and is killed to make room for any other call.
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::machine::JobId;
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
@@ -55,7 +56,7 @@ struct Unanswered {
     /// That of the last one. The next probe asks for it too.
     address: IpAddr,
     count: u32,
-    problem: String,
+    problem: Failure,
     /// Answers for held addresses do not end it, because the calls may fail for this address alone.
     needs_probe: bool,
 }
@@ -131,7 +132,7 @@ impl Probes {
     }
 
     /// The calls for a held address have had `count` unknown results in a row.
-    pub(super) fn holder_unanswered(&mut self, now: Instant, address: IpAddr, count: u32, problem: String) {
+    pub(super) fn holder_unanswered(&mut self, now: Instant, address: IpAddr, count: u32, problem: Failure) {
         self.due = self.due.min(now + RETRY);
         match &mut self.unanswered {
             Some(unanswered) if unanswered.needs_probe => unanswered.count = unanswered.count.max(count),
@@ -143,7 +144,7 @@ impl Probes {
     }
 
     /// This node has given up an address whose calls were failing without an answer.
-    pub(super) fn given_up_unanswered(&mut self, now: Instant, address: IpAddr, problem: String) {
+    pub(super) fn given_up_unanswered(&mut self, now: Instant, address: IpAddr, problem: Failure) {
         self.due = self.due.min(now + RETRY);
         self.unanswered = Some(Unanswered { address, count: IMPAIRED_AFTER, problem, needs_probe: true });
     }
@@ -253,7 +254,7 @@ impl Claims {
     }
 
     /// The running probe has ended.
-    pub(super) fn probe_finished(&mut self, cx: &mut Context<'_>, end: &CommandEnd, output: &str) {
+    pub(super) fn probe_finished(&mut self, cx: &mut Context<'_>, end: &CommandEnd, output: &Private) {
         let probes = &mut self.probes;
         let Some(Running { address, started, .. }) = probes.running.take() else { return };
         let every = self.options.verify_every;
@@ -263,7 +264,7 @@ impl Claims {
             return;
         }
 
-        let problem = format!("`verify` {}", end.failure(output).unwrap_or_default());
+        let problem = end.failure(output).unwrap_or_default().of_call(ClaimAction::Verify.name());
         let count = probes.unanswered.as_ref().map_or(0, |before| before.count).saturating_add(1);
         if count == IMPAIRED_AFTER {
             cx.notice(Notice::ClaimFailed { address, problem: problem.clone() });

@@ -23,8 +23,8 @@
 //! not count it as served in their status, history or handover. The details of failing calls travel on the streams.
 
 use alloc::format;
-use alloc::string::String;
 
+use standin_base::failure::Failure;
 use standin_base::time::{Duration, Instant};
 
 use crate::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult};
@@ -121,7 +121,7 @@ pub(super) struct Progress {
     /// Since when it has not been verified.
     pub(super) since: Instant,
     /// How the last call that counts has failed.
-    pub(super) problem: Option<String>,
+    pub(super) problem: Option<Failure>,
     /// The provider may route the address here, although that is not verified.
     may_be_served: bool,
     attempt: Attempt,
@@ -225,11 +225,11 @@ impl Progress {
         (self.due, self.attempt, self.unknown) = (self.due.min(now + pause), Attempt::default(), 0);
     }
 
-    /// Takes in the result of the call that `started` then, with its `failure` in words, and schedules the next.
+    /// Takes in the result of the call that `started` then, with its `failure`, and schedules the next.
     pub(super) fn finished(
         &mut self,
         (started, now): (Instant, Instant),
-        (result, failure): (ClaimResult, Option<String>),
+        (result, failure): (ClaimResult, Option<Failure>),
         options: &ClaimOptions,
     ) -> Option<Event> {
         if let Some(due) = self.retake_at.take().filter(|_| result != ClaimResult::Yes) {
@@ -237,7 +237,7 @@ impl Progress {
             return self.judge_delay(now, options).filter(|_| result == ClaimResult::No);
         }
         let take_failed = self.action == ClaimAction::Take && result != ClaimResult::Yes;
-        let failure = failure.map(|failure| format!("`{}` {failure}", self.action.name()));
+        let failure = failure.map(|failure| failure.of_call(self.action.name()));
         if result != ClaimResult::Unknown
             && core::mem::take(&mut self.unknown) > 0
             && self.attempt.refused == 0
@@ -297,10 +297,10 @@ impl Progress {
         if waited < options.timeout || self.attempt.accepted < TRIES && waited < UNKNOWN_FOR {
             return None;
         }
-        self.problem = Some(format!(
+        self.problem = Some(Failure::private(format!(
             "`take` succeeded, but `verify` still says no after {}; if the provider is that slow, raise `timeout` in [claims]",
             options.timeout
-        ));
+        )));
         let first = options.move_timeout().max(self.experience.last_move.min(LAST_MOVE_MAX).times(2));
         (waited >= self.experience.extend(first)).then_some(Event::Refused)
     }
@@ -308,7 +308,7 @@ impl Progress {
     fn unanswered(
         &mut self,
         (started, now): (Instant, Instant),
-        failure: Option<String>,
+        failure: Option<Failure>,
         options: &ClaimOptions,
     ) -> Option<Event> {
         if self.unknown == 0 {

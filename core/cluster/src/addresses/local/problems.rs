@@ -88,10 +88,7 @@ impl LocalAddresses {
             return;
         }
         for (name, problem) in self.problems.iter().filter(|(name, now)| before.get(*name) != Some(now)) {
-            cx.notice(Notice::InterfaceUnreachable {
-                interface: name.clone(),
-                problem: problem.clone().into(),
-            });
+            cx.notice(Notice::InterfaceUnreachable { interface: name.clone(), problem: problem.clone() });
         }
         for interface in before.into_keys() {
             if self.problems.contains_key(&interface) {

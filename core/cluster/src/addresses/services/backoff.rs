@@ -5,8 +5,7 @@
 //! | back-off | any failure | 30 s to 8 minutes, a reload, or a `move` to this node |
 //! | failed start | a failure before the service has been available for ten seconds | those ten seconds, or an operator's reload |
 
-use alloc::string::String;
-
+use standin_base::failure::Failure;
 use standin_base::time::{Duration, Instant};
 
 use crate::api::service_types::RemarkKind;
@@ -27,7 +26,7 @@ pub(super) struct Backoff {
     failed: Option<Instant>,
     until: Instant,
     /// Set while the addresses are withheld.
-    pub(super) problem: Option<String>,
+    pub(super) problem: Option<Failure>,
     /// From when on the address may come back for another start.
     retry: Instant,
     /// Its last failure was a start that took too long, and may still finish.
@@ -37,7 +36,7 @@ pub(super) struct Backoff {
     /// Its last start has not succeeded yet.
     pub(super) is_on_trial: bool,
     /// How a start has failed, if none has succeeded since.
-    pub(super) failed_start: Option<String>,
+    pub(super) failed_start: Option<Failure>,
 }
 
 /// One unit or check of a service, as the rules for failures see it.
@@ -54,7 +53,7 @@ pub(super) struct Member<'a> {
     pub(super) awaits_second_start: bool,
     /// It is not installed, or does not stop.
     pub(super) cannot_start: bool,
-    pub(super) remark: Option<(RemarkKind, &'a String)>,
+    pub(super) remark: Option<(RemarkKind, &'a Failure)>,
 }
 
 impl Member<'_> {
@@ -71,7 +70,7 @@ impl Member<'_> {
 
 impl Backoff {
     /// Counts a failure, and returns when to try again on this node. `may_mark`: it can count as a failed start.
-    pub(super) fn fail(&mut self, now: Instant, problem: String, may_mark: bool) -> Instant {
+    pub(super) fn fail(&mut self, now: Instant, problem: Failure, may_mark: bool) -> Instant {
         let is_repeated = self.has_failed_lately(now);
         self.failed = Some(now);
         self.doublings = if is_repeated { (self.doublings + 1).min(4) } else { 0 };

@@ -16,6 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::time::Instant;
 
 use super::backoff::{Backoff, Member};
@@ -192,7 +193,7 @@ impl Services {
                 _ => None,
             };
             if let Some(backoff) = backoff {
-                backoff.failed_start = Some("before its daemon was restarted".into());
+                backoff.failed_start = Some(Failure::private("before its daemon was restarted"));
             }
         }
     }

@@ -4,7 +4,9 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use standin_base::failure::Failure;
 use standin_base::machine::JobId;
+use standin_base::private::Private;
 use standin_base::time::Instant;
 
 use super::backoff::{Backoff, Member};
@@ -28,7 +30,7 @@ struct Check {
     backoff: Backoff,
     /// Why its last run could not even begin.
     #[cfg_attr(feature = "serde", serde(default))]
-    cannot_run: Option<String>,
+    cannot_run: Option<Failure>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -94,7 +96,7 @@ impl HolderChecks {
         &mut self,
         cx: &mut Context<'_>,
         name: String,
-        (end, output): (&CommandEnd, &str),
+        (end, output): (&CommandEnd, &Private),
         may_mark: bool,
     ) {
         let Some(check) = self.0.iter_mut().find(|it| it.config.check.name == name) else { return };

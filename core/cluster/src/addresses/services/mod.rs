@@ -9,20 +9,24 @@ mod holder_checks;
 mod units;
 
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
+use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 pub(super) use self::failures::Standing;
 use self::holder_checks::HolderChecks;
 use self::units::{Demand, Units};
+use crate::ServiceFault;
 use crate::api::config::Config;
 use crate::api::host::CommandEnd;
-use crate::api::service_types::{Remark, ServiceOutage, ServiceState, ServiceStatus, UnitState};
+use crate::api::service_types::{
+    MissingService, Remark, ServiceOutage, ServiceState, ServiceStatus, UnitState,
+};
 use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
@@ -275,7 +279,7 @@ impl Services {
         due
     }
 
-    pub(crate) fn unit_job_finished(&mut self, now: Instant, unit: &str, failure: Option<String>) {
+    pub(crate) fn unit_job_finished(&mut self, now: Instant, unit: &str, failure: Option<Failure>) {
         self.units.finished(now, unit, failure);
         self.due = Some(now);
     }
@@ -295,7 +299,7 @@ impl Services {
         cx: &mut Context<'_>,
         name: String,
         end: &CommandEnd,
-        output: &str,
+        output: &Private,
     ) {
         self.checks.finished(cx, name, (end, output), self.units.may_mark);
         self.due = Some(cx.now);
@@ -306,14 +310,18 @@ impl Services {
         self.due = Some(now);
     }
 
-    /// The failure that keeps an address from a node with these statuses, in words.
-    pub(crate) fn describe_failure(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<String> {
-        self.of_address(address, all).find_map(|one| {
-            let kind = if one.is_check { "check" } else { "unit" };
-            match one.is_slow_to_stop() {
-                true => Some(format!("unit {} is still stopping", one.name)),
-                false => Some(format!("{kind} {} has failed: {}", one.name, one.problem.as_ref()?)),
-            }
+    /// The failure that keeps an address from a node with these statuses.
+    pub(crate) fn fault(&self, address: IpAddr, all: &[ServiceStatus]) -> Option<ServiceFault> {
+        self.of_address(address, all).find_map(|service| {
+            let failure = service.problem.clone()?;
+            let name = service.name.clone();
+            Some(if service.is_slow_to_stop() {
+                ServiceFault::UnitStopping { unit: name }
+            } else if service.is_check {
+                ServiceFault::HolderCheckFailed { check: name, failure }
+            } else {
+                ServiceFault::UnitFailed { unit: name, failure }
+            })
         })
     }
 
@@ -352,16 +360,17 @@ impl Services {
             let state =
                 status.map(|one| one.state).or_else(|| has_same_file().then_some(ServiceState::Starting))?;
             let failed = status.is_some_and(|one| one.problem.is_some());
+            let name = name.clone();
             let why = match state {
                 ServiceState::Up => return None,
-                _ if is_check && failed => format!("check {name} is down"),
-                _ if is_check => format!("check {name} has not passed yet"),
+                _ if is_check && failed => MissingService::CheckDown(name),
+                _ if is_check => MissingService::CheckPending(name),
                 _ if status.is_some_and(ServiceStatus::is_slow_to_stop) => {
-                    format!("unit {name} is still stopping")
+                    MissingService::UnitStopOverdue(name)
                 }
-                _ if failed => format!("unit {name} has failed"),
-                ServiceState::Stopping => format!("unit {name} is stopping"),
-                ServiceState::Starting | ServiceState::Failed => format!("unit {name} is starting"),
+                _ if failed => MissingService::UnitFailed(name),
+                ServiceState::Stopping => MissingService::UnitStopping(name),
+                ServiceState::Starting | ServiceState::Failed => MissingService::UnitStarting(name),
             };
             Some(ServiceOutage { why, failed, seconds: 0 })
         });

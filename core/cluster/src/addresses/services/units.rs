@@ -8,6 +8,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use standin_base::failure::{Ending, Failure};
 use standin_base::machine::JobId;
 use standin_base::time::{Duration, Instant};
 
@@ -51,9 +52,9 @@ enum Phase {
 enum State {
     Active(u32),
     Changing,
-    Failing(String),
-    Inactive(String),
-    Unavailable(String),
+    Failing(Failure),
+    Inactive(Failure),
+    Unavailable(Failure),
 }
 
 #[derive(Clone, Debug, Default)]
@@ -67,7 +68,7 @@ struct Unit {
     /// The answer to a query that began before this is outdated.
     job_ended: Instant,
     /// How the last job has failed, if it has.
-    job_failure: Option<String>,
+    job_failure: Option<Failure>,
     /// When systemd last reported its state.
     observed: Instant,
     /// Its place in the order of starts.
@@ -76,7 +77,7 @@ struct Unit {
     after: BTreeSet<String>,
     stop_timeout: Duration,
     backoff: Backoff,
-    stop_problem: Option<String>,
+    stop_problem: Option<Failure>,
     /// How often it has been started since its address arrived.
     #[cfg_attr(feature = "serde", serde(default))]
     starts: u32,
@@ -88,7 +89,7 @@ struct Unit {
     is_unavailable: bool,
     /// What systemd has reported beside its being active.
     #[cfg_attr(feature = "serde", serde(default))]
-    remark: Option<(RemarkKind, String)>,
+    remark: Option<(RemarkKind, Failure)>,
 }
 
 /// What the addresses on this host need.
@@ -126,7 +127,7 @@ pub(super) struct Units {
 }
 
 impl Unit {
-    fn fail(&mut self, cx: &mut Context<'_>, name: &str, problem: String, may_mark: bool) {
+    fn fail(&mut self, cx: &mut Context<'_>, name: &str, problem: Failure, may_mark: bool) {
         if self.backoff.problem.as_ref() != Some(&problem) {
             cx.notice(Notice::UnitFailed { unit: name.into(), problem: problem.clone() });
         }
@@ -158,7 +159,7 @@ impl Unit {
         }
     }
 
-    fn stop_failed(&mut self, cx: &mut Context<'_>, name: &str, problem: String) {
+    fn stop_failed(&mut self, cx: &mut Context<'_>, name: &str, problem: Failure) {
         if self.stop_problem.replace(problem.clone()).is_none() {
             cx.notice(Notice::UnitNotStopped { unit: name.into(), problem });
         }
@@ -166,7 +167,7 @@ impl Unit {
 
     /// Judges a start whose job has ended. If systemd stays silent, only the job's result is left.
     fn judge_start(&mut self, cx: &mut Context<'_>, name: &str, state: Option<State>, may_mark: bool) {
-        let reported = self.job_failure.as_ref().map(|why| format!("`systemctl start` {why}"));
+        let reported = self.job_failure.as_ref().map(|why| why.of_call("systemctl start"));
         match (state, reported) {
             (Some(State::Active(restarts)), _) => self.run(cx, name, restarts),
             (Some(State::Changing), _) => self.job_failure = None,
@@ -191,7 +192,7 @@ impl Unit {
         }
         self.phase = Phase::Stopped;
         if let Some(why) = self.job_failure.take().filter(|_| !is_down) {
-            self.stop_failed(cx, name, format!("`systemctl stop` {why}"));
+            self.stop_failed(cx, name, why.of_call("systemctl stop"));
         } else if is_down || state.is_none() {
             self.stop_problem = None;
             cx.notice(Notice::UnitStopped { unit: name.into() });
@@ -199,16 +200,16 @@ impl Unit {
     }
 
     /// Why a running unit counts as failed in this state.
-    fn failure(&mut self, now: Instant, state: State) -> Option<String> {
+    fn failure(&mut self, now: Instant, state: State) -> Option<Failure> {
         let Phase::Running { restarts, changing_since } = &mut self.phase else { return None };
         match state {
             State::Active(count) => {
                 *changing_since = None;
                 (count > core::mem::replace(restarts, count))
-                    .then(|| "it has exited, and systemd has restarted it".into())
+                    .then(|| Failure::private("it has exited, and systemd has restarted it"))
             }
             State::Changing => (now.since(*changing_since.get_or_insert(now)) >= RESTART_MAX)
-                .then(|| format!("it has not been active for {RESTART_MAX}")),
+                .then(|| Failure::private(format!("it has not been active for {RESTART_MAX}"))),
             State::Failing(why) | State::Inactive(why) | State::Unavailable(why) => Some(why),
         }
     }
@@ -221,16 +222,17 @@ impl Unit {
         match report {
             UnitState::Active(restarts) => State::Active(restarts),
             UnitState::ActiveWith { restarts, remark, detail } => {
-                self.remark = Some((remark, detail));
+                self.remark = Some((remark, Failure::private(detail)));
                 State::Active(restarts)
             }
             UnitState::Changing => State::Changing,
-            UnitState::Failing(why) => State::Failing(why),
-            UnitState::Inactive(why) => State::Inactive(why),
-            UnitState::Unavailable(why) => State::Unavailable(why),
+            UnitState::Failing(why) => State::Failing(Failure::private(why)),
+            UnitState::Inactive(why) => State::Inactive(Failure::private(why)),
+            UnitState::Unavailable(why) => State::Unavailable(Failure::private(why)),
             UnitState::StartFailed { why, is_down } => {
                 // Someone else has restarted it.
                 self.backoff.is_on_trial = true;
+                let why = Failure::private(why);
                 if is_down { State::Inactive(why) } else { State::Failing(why) }
             }
         }
@@ -291,7 +293,7 @@ impl Units {
                 unit.request_stop(cx);
             }
             if matches!(unit.phase, Phase::Stopping(limit) if cx.now >= limit) {
-                unit.stop_failed(cx, name, ServiceStatus::STOP_OVERDUE.into());
+                unit.stop_failed(cx, name, Ending::StopOverdue.into());
             }
             let is_down = matches!(unit.phase, Phase::Starting | Phase::Failed { .. });
             due = due.min(unit.backoff.poll(cx.now, is_down));
@@ -425,7 +427,7 @@ impl Units {
     }
 
     /// The job of a start or a stop has ended.
-    pub(super) fn finished(&mut self, now: Instant, name: &str, failure: Option<String>) {
+    pub(super) fn finished(&mut self, now: Instant, name: &str, failure: Option<Failure>) {
         if let Some(unit) = self.all.get_mut(name) {
             (unit.job, unit.job_ended, unit.job_failure) = (None, now, failure);
             self.is_query_due = true;
@@ -436,7 +438,7 @@ impl Units {
     pub(super) fn start_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
         if let Some(unit) = self.all.get_mut(name).filter(|unit| !matches!(unit.phase, Phase::Failed { .. }))
         {
-            unit.fail(cx, name, "it has not started within `start-timeout`".into(), self.may_mark);
+            unit.fail(cx, name, Failure::private("it has not started within `start-timeout`"), self.may_mark);
             unit.backoff.count_as_slow();
             unit.is_overdue = true;
         }
@@ -451,7 +453,7 @@ impl Units {
     /// An address is released although this unit has not stopped.
     pub(super) fn stop_timed_out(&mut self, cx: &mut Context<'_>, name: &str) {
         if let Some(unit) = self.all.get_mut(name) {
-            unit.stop_failed(cx, name, ServiceStatus::STOP_OVERDUE.into());
+            unit.stop_failed(cx, name, Ending::StopOverdue.into());
         }
     }
 

@@ -14,7 +14,7 @@ fn samples() -> Vec<Message> {
     let (address, text) = (IpAddr::from([192, 0, 2, 10]), || String::from("wéb"));
     let details = Details {
         checks: [CheckStatus { name: text(), up: Some(false), failures: 2, ..CheckStatus::default() }].into(),
-        interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text()) }].into(),
+        interfaces: [InterfaceStatus { name: text(), up: true, problem: Some(text().into()) }].into(),
         addresses: 3,
         sections: [(text(), text())].into(),
         drain_left: Some(7),
@@ -22,13 +22,13 @@ fn samples() -> Vec<Message> {
         udp_blocked: [address].into(),
         other_holders: [OtherHolder::new(address, text())].into(),
         fence: Some(Fence::Guard),
-        fence_fallback: Some(text()),
+        fence_fallback: Some(Private::new(text())),
         unannounced: [address].into(),
         silent_paths: [SilentPath { node: address, local: address, remote: address }].into(),
         unrouted: [address].into(),
-        route_problem: text(),
+        route_problem: Private::new(text()),
         failed_checks: [FailedCheck { name: text(), passed: 1, down: 2 }].into(),
-        claims: [ClaimFailure { address, withheld: true, problem: text() }].into(),
+        claims: [ClaimFailure { address, withheld: true, problem: Failure::private(text()) }].into(),
         timing_misfit: Some(Misfit { stall: true, measured_ms: 40, tolerated_ms: 13 }),
         ..Details::default()
     };

@@ -5,10 +5,13 @@
 
 use std::net::IpAddr;
 
+use standin_cluster::Suggested;
+
 use super::super::protocol::HostState;
 use super::super::survey::Survey;
 use super::{Goal, Parts, Step};
 use crate::config::words::joined;
+use crate::os::instance;
 use crate::runtime::cluster_key::{KEYS_MAX, Label};
 
 /// The cluster key during a change and after it.
@@ -117,10 +120,11 @@ fn sources(goal: &Goal, survey: &Survey) -> Result<Vec<IpAddr>, String> {
     for node in with_lost_key {
         if !sources.iter().any(|source| survey.hosts[&node].sees(*source).is_some_and(|seen| seen.up)) {
             return Err(format!(
-                "{} has no contact with {}, and its daemon uses another key than its file: run `standin reload` there if \
+                "{} has no contact with {}, and its daemon uses another key than its file: run {reload} there if \
                  the file has the current key, or else restore that file",
                 goal.file.describe_node(node),
-                names(goal, &sources)
+                names(goal, &sources),
+                reload = Suggested::elsewhere("reload")
             ));
         }
     }
@@ -136,14 +140,17 @@ fn members_with_keys(
 ) -> Result<Vec<IpAddr>, String> {
     if let Some(node) = survey.nodes_with(HostState::runs_without_key).next() {
         return Err(format!(
-            "{} runs without a key: add one with `standin apply` of 0.8.0, or stop all daemons and run this again",
-            goal.file.describe_node(node)
+            "{} runs without a key: add one with {apply} of 0.8.0, or stop all daemons and run this again",
+            goal.file.describe_node(node),
+            apply = instance::command("apply")
         ));
     }
     if survey.hosts.values().any(HostState::has_lost_key) {
-        return Err("no host with a quorum has the key on disk that its daemon uses: restore the cluster's key file on one, \
-                    and run `standin reload` there"
-            .into());
+        return Err(format!(
+            "no host with a quorum has the key on disk that its daemon uses: restore the cluster's key file on one, \
+                    and run {} there",
+            Suggested::elsewhere("reload")
+        ));
     }
 
     let is_member = |node: &IpAddr| {
@@ -154,9 +161,10 @@ fn members_with_keys(
     // The local file names a key in any case, since it is the one that the operator has edited.
     let has_had_key = |node: &IpAddr| *node != survey.local && survey.hosts[node].names_key_file();
     if members.is_empty() && parts.staying.iter().any(has_had_key) {
-        return Err(
-            "no host has the cluster's key: restore it on one, or create another with `standin key`".into()
-        );
+        return Err(format!(
+            "no host has the cluster's key: restore it on one, or create another with {}",
+            instance::command("key")
+        ));
     }
     Ok(members)
 }
@@ -167,9 +175,10 @@ fn no_shared_key(goal: &Goal, survey: &Survey, trusted: &[IpAddr]) -> String {
         trusted.iter().partition(|node| survey.hosts[node].keys == *first);
     format!(
         "the key of {} differs from that of {}, and either may be retired. On each host that has a retired key, stop the \
-         daemon and delete the key file. Then run `standin apply` on another host",
+         daemon and delete the key file. Then run {apply} on another host",
         names(goal, &same),
-        names(goal, &others)
+        names(goal, &others),
+        apply = Suggested::elsewhere("apply")
     )
 }
 
@@ -186,10 +195,11 @@ fn check_own_host(
     let has_other_key = !own.keys.is_empty() && !own.keys.iter().any(|key| in_use.contains(key));
     if is_member && has_other_key && !own.has_quorum() {
         return Err(format!(
-            "{} has another key than {}. Run `standin apply` on {}.",
+            "{} has another key than {}. Run {apply} on {}.",
             goal.file.describe_node(survey.local),
             names(goal, trusted),
-            goal.file.describe_node(trusted[0])
+            goal.file.describe_node(trusted[0]),
+            apply = Suggested::elsewhere("apply")
         ));
     }
     Ok(())

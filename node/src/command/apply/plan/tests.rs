@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use standin_cluster::{AddressStatus, KeyStatus, NodeStatus, Status};
+use standin_cluster::{AddressStatus, KeyStatus, NodeStatus, Private, Status};
 
 use super::super::sealing::PublicKey;
 use super::*;
-use crate::checks::next_start::KEY_REPLACED;
+use crate::checks::next_start::Hindrance;
 
 mod keys;
 
@@ -118,7 +118,9 @@ impl Model {
             status.nodes.iter_mut().for_each(|node| node.up = self.can_talk(*own, node.address));
             status.this_node = status.nodes.iter().find(|node| node.address == *own).unwrap().number;
             if !self.hosts[own].keys.iter().any(|key| self.loaded[own].contains(key)) {
-                status.nodes[status.this_node as usize].cannot_restart = Some(KEY_REPLACED.into());
+                let hindrance = Hindrance::KeyReplaced { file: "/etc/standin/key".into() };
+                status.nodes[status.this_node as usize].cannot_restart =
+                    Some(Private::new(hindrance.encode()));
             }
             key.file = Some("key".into());
             (status.majority, status.protected, status.key) =

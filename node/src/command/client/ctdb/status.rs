@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use serde::Deserialize;
-use standin_cluster::{AddressStatus, NodeStatus, OtherHolder, Problem, Status, Warning};
+use standin_cluster::{
+    AddressStatus, NodeStatus, OtherHolder, Private, Problem, ServiceFault, Status, Warning,
+};
 use standin_core::bytes::Wire as _;
 use standin_ctdb::types::{ControlFlags, NodeFlags, Opcode, Pnn, RunState};
 use standin_ctdb::wire::{NodeReport, PublicIp, ReplyData, RequestData};
 
 use super::connection::Connection;
 use crate::command::failure::{Failure, Outcome};
-use crate::config::words::joined;
 
 /// The event script that stands for all checks when a `standin.toml` cluster answers in CTDB's protocol. Its output names the check.
 const BUILT_IN_SCRIPT: &[u8] = b"50.standin";
@@ -41,14 +42,14 @@ struct HostState {
 
 impl HostState {
     /// What is wrong with the host, although its `monitor` event may succeed.
-    fn fault(&self) -> Option<String> {
+    fn fault(&self) -> Option<ServiceFault> {
         if let Some(lock) = &self.hanging_lock {
-            return Some(format!("the cluster lock {lock} does not answer"));
+            return Some(other_fault(format!("the cluster lock {lock} does not answer")));
         }
         let script = self.scripts_with_records.first()?;
-        Some(format!(
+        Some(other_fault(format!(
             "the script {script} needs databases, which standind lacks, and prevents its next start"
-        ))
+        )))
     }
 }
 
@@ -146,16 +147,21 @@ impl NodeReplies {
     }
 }
 
-fn why_unhealthy(report: &NodeReport) -> Option<String> {
+/// A fault that only CTDB's protocol reports. Nothing but its words is needed.
+fn other_fault(text: impl Into<String>) -> ServiceFault {
+    ServiceFault::Unknown(Private::new(text))
+}
+
+fn why_unhealthy(report: &NodeReport) -> Option<ServiceFault> {
     let Some(script) = &report.failed_check else {
-        return (!report.links_down.is_empty())
-            .then(|| format!("no link on {}", joined(&report.links_down, ", ")));
+        let interfaces: Vec<_> = report.links_down.iter().map(ToString::to_string).collect();
+        return (!interfaces.is_empty()).then_some(ServiceFault::NoLink { interfaces });
     };
     Some(match (&report.check_output, script.as_bytes() == BUILT_IN_SCRIPT) {
-        (Some(output), true) => output.to_string(),
-        (Some(output), false) => format!("check {script} fails: {output}"),
-        (None, true) => "a check fails".to_owned(),
-        (None, false) => format!("check {script} fails"),
+        (Some(output), true) => ServiceFault::decode(&output.to_string()),
+        (Some(output), false) => other_fault(format!("check {script} fails: {output}")),
+        (None, true) => other_fault("a check fails"),
+        (None, false) => other_fault(format!("check {script} fails")),
     })
 }
 

@@ -121,11 +121,11 @@ impl Parser<'_> {
                 None
             }
             Meaning::Without(kind, what, inner) => {
-                // Without its line, a note that names no keyword would tell the reader of the new file nothing.
-                match kind == Kind::Needless && !what.contains('`') {
-                    true => self.notes.irrelevant(place, what),
-                    false => self.notes.add(kind, place, what),
-                }
+                self.notes.add(kind, place, what);
+                inner
+            }
+            Meaning::Irrelevant(what, inner) => {
+                self.notes.irrelevant(place, what);
                 inner
             }
             Meaning::Line | Meaning::Flag => None,
@@ -147,8 +147,8 @@ impl Parser<'_> {
                 self.section(inner, &words.join(" "))
             }
         };
-        let is_read =
-            !matches!(meaning, Meaning::Without(..)) || virtual_mac::KEYWORDS.contains(&keyword.as_str());
+        let is_read = !matches!(meaning, Meaning::Without(..) | Meaning::Irrelevant(..))
+            || virtual_mac::KEYWORDS.contains(&keyword.as_str());
         is_read.then_some(Statement { place, words, block })
     }
 

@@ -35,15 +35,17 @@ pub(super) enum Meaning {
     Block(Section),
     /// The keyword has no counterpart, and a block or none.
     Without(Kind, &'static str, Option<Section>),
+    /// The same for a keyword that means nothing to Standin. Its note would tell the reader of the new file nothing.
+    Irrelevant(&'static str, Option<Section>),
 }
 
-use Meaning::{Block, Flag, Line, Without};
+use Meaning::{Block, Flag, Irrelevant, Line, Without};
 
 /// Keywords that are treated alike.
 type Row = (&'static [&'static str], Meaning);
 
 const fn needless(why: &'static str) -> Meaning {
-    Without(Kind::Needless, why, None)
+    Irrelevant(why, None)
 }
 
 const fn instead(what: &'static str) -> Meaning {
@@ -94,9 +96,9 @@ const TOP: &[Row] = &[
     (&["vrrp_sync_group"], Block(Section::Group)),
     (&["vrrp_instance"], Block(Section::Instance)),
     (&["virtual_server"], Block(Section::Unchecked)),
-    (&["virtual_server_group", "SSL"], Without(Kind::Needless, BALANCER, Some(Section::Skipped))),
+    (&["virtual_server_group", "SSL"], Irrelevant(BALANCER, Some(Section::Skipped))),
     (&STATIC, Block(Section::Unchecked)),
-    (&["bfd_instance"], Without(Kind::Needless, BFD, Some(Section::Skipped))),
+    (&["bfd_instance"], Irrelevant(BFD, Some(Section::Skipped))),
     (
         &["garp_group"],
         Without(
@@ -116,11 +118,7 @@ const TOP: &[Row] = &[
     ),
     (
         &["track_group", "linkbeat_interfaces"],
-        Without(
-            Kind::Needless,
-            "the kernel reports when a link or an address disappears",
-            Some(Section::Skipped),
-        ),
+        Irrelevant("the kernel reports when a link or an address disappears", Some(Section::Skipped)),
     ),
     (
         &["net_namespace"],

@@ -10,7 +10,6 @@ use super::blocks::Statement;
 use super::host::Host;
 use super::remainder::Need;
 use super::script_reader::{self, Findings};
-use super::scripts::NO_PROGRAM;
 
 const HOOKS: [&str; 6] =
     ["notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "startup_script"];
@@ -74,7 +73,7 @@ pub(super) fn need(line: &Statement, found: &Findings) -> Option<Need> {
 
 /// Reports the other findings about a line's script. Only a check has a `timeout`.
 fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: &mut Notes) {
-    let is_reported = notes.has(line.place, NO_PROGRAM);
+    let is_reported = notes.has_missing_program(line.place);
     for (file, why) in found.unread.iter().take(10).filter(|_| !is_reported) {
         let what = format!(
             "{file} cannot be read: {why}. Make sure that it does not stop keepalived, or import on a host that has it"

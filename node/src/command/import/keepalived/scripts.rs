@@ -123,24 +123,23 @@ pub(super) fn program(text: &str, place: Place, notes: &mut Notes) -> Option<Pro
     Some(Probe::Shell(if needs_bash { in_shell("bash", text) } else { text.to_owned() }))
 }
 
-/// How the note on a missing program begins.
-pub(super) const NO_PROGRAM: &str = "this machine has no program";
-
 /// keepalived drops a check whose program is missing, so such a configuration can seem to work for years.
 pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) {
     let Probe::Program(words) = probe else { return };
-    let problem = match find_program(&words[0]) {
-        Some(path) if is_executable(&path) => return,
-        Some(_) => format!("{} is not executable: on such a host", quoted(&words[0])),
-        None => {
-            format!("{NO_PROGRAM} {}, so the import cannot read it: on a host without it", quoted(&words[0]))
+    let program = quoted(&words[0]);
+    let effect = "keepalived ignores the script, while Standin's check fails";
+    match find_program(&words[0]) {
+        Some(path) if is_executable(&path) => {}
+        Some(_) => {
+            notes.add(Kind::Different, place, format!("{program} is not executable: on such a host, {effect}"));
         }
-    };
-    notes.add(
-        Kind::Different,
-        place,
-        format!("{problem}, keepalived ignores the script, while Standin's check fails"),
-    );
+        None => notes.missing_program(
+            place,
+            format!(
+                "this machine has no program {program}, so the import cannot read it: on a host without it, {effect}"
+            ),
+        ),
+    }
 }
 
 /// Reports the scripts on this machine that Standin would refuse to run as root.

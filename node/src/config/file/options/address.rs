@@ -69,7 +69,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(address_checks::weights),
     Spec::new("preempt")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("true")
         .says(&[
             "Whether a node with a higher score takes the address from an eligible node. With false, scores only choose",
@@ -124,7 +124,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.on_state)),
     Spec::new("watch-router")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .unset("a route that the holder has lost is reported, and no packet is sent", "true")
         .says(&[
             "What the holder reports about the way to clients in other networks; it never moves the address. Set true once",
@@ -133,7 +133,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.address().watch_router = Some(yes))),
     Spec::new("deprecated")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("true")
         .says(&[
             "Whether an IPv6 address has a preferred lifetime of 0. With false, a router can advertise its prefix, but it can",
@@ -200,9 +200,9 @@ fn add(value: &Value<'_>, parsed: &mut Parsed) -> Result<(), InvalidValue> {
     };
     if let Some(address) = range.addresses().find(is_taken) {
         let what = match parsed.file.node_at(address) {
-            Some(_) => "is a node's own address",
-            None if range.count > 1 => "of this range already has a section",
-            None => "already has a section",
+            Some(_) => "is a node's own address".into(),
+            None if range.count > 1 => format!("of this range {}", parsed.repetition()),
+            None => parsed.repetition().into(),
         };
         return Err(InvalidValue::says(format!("{address} {what}{}", parsed.see_address(address))));
     }

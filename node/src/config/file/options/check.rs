@@ -46,7 +46,7 @@ pub(super) const CHECK: &[Spec] = &[
             duration(value, range).map(|time| parsed.check().timeout = time)
         }),
     Spec::new("down-after")
-        .takes(COUNT)
+        .takes_unquoted(COUNT)
         .default("2")
         .says(&[
             "Consecutive failures after which the check is down. With the defaults, a stopped service causes one to two",
@@ -54,12 +54,12 @@ pub(super) const CHECK: &[Spec] = &[
         ])
         .read(|value, parsed| value.number(COUNTS).map(|count| parsed.check().down_after = count as u32)),
     Spec::new("up-after")
-        .takes(COUNT)
+        .takes_unquoted(COUNT)
         .default("2")
         .says(&["Consecutive successes after which the check is up again."])
         .read(|value, parsed| value.number(COUNTS).map(|count| parsed.check().up_after = count as u32)),
     Spec::new("invert")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("false")
         .says(&["Whether a run that fails or times out counts as a success, and one that succeeds as a failure."])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.check().invert = yes)),
@@ -78,7 +78,7 @@ pub(super) const CHECK: &[Spec] = &[
     super::services::ONLY_ON_HOLDER,
     super::services::START_WITHIN,
     Spec::new("role")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .unset("guessed from the check's results", "true")
         .says(&[
             "Whether a check that addresses name should pass on one node only, as for a database's primary. It is then no",

@@ -43,7 +43,7 @@ pub(super) const CLAIMS: &[Spec] = &[
             duration(value, range).map(|time| parsed.file.claim_options.verify_after_move = time)
         }),
     Spec::new("at-once")
-        .takes("a number from 1 to 64")
+        .takes_unquoted("a number from 1 to 64")
         .default("8")
         .says(&["The most calls that a node runs at a time. Others wait, and `take` goes first."])
         .read(|value, parsed| value.number(1..=64).map(|count| parsed.file.claim_options.at_once = count as u32)),

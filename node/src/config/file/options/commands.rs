@@ -69,7 +69,7 @@ pub(super) const COMMANDS: &[Spec] = &[
             duration(value, range).map(|time| parsed.file.commands.timeout = time)
         }),
     Spec::new("at-once")
-        .takes("a number from 1 to 1024")
+        .takes_unquoted("a number from 1 to 1024")
         .default("32")
         .says(&[
             "The most `address-up` hooks that run at a time; others wait. `address-down` hooks have the same limit among",

@@ -7,7 +7,7 @@ use super::Spec;
 
 pub(super) const PLACEMENT: &[Spec] = &[
     Spec::new("return-home")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("false")
         .says(&[
             "Whether addresses fail back to their preferred nodes, and are rebalanced, when a node recovers.",

@@ -71,7 +71,7 @@ pub(super) const PROBE: &[Spec] = &[
             process(value).map(|name| parsed.check().test = Test::Process(name))
         }),
     Spec::new("any-namespace")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .unset("they count, with a warning, until the host itself has run such a process", "false")
         .says(&["With `process`: whether processes in other network namespaces, such as containers, count too."])
         .read(|value, parsed| {
@@ -135,7 +135,7 @@ pub(super) const PROBE: &[Spec] = &[
             https(parsed).map(|probe| probe.ca_file = Some(file))
         }),
     Spec::new("verify")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("true")
         .says(&["With an https URL: whether the server's certificate is verified."])
         .read(|value, parsed| {

@@ -9,7 +9,7 @@ use crate::config::toml_value::{InvalidValue, Value};
 
 pub(super) const RECORDER: &[Spec] = &[
     Spec::new("enabled")
-        .takes("true or false")
+        .takes_unquoted("true or false")
         .default("true")
         .says(&[
             "Whether each node records its inputs, and saves the minutes around a failover, a lapsed lease or a crash.",

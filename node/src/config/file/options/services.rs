@@ -43,7 +43,7 @@ pub(super) const STOP_TIMEOUT: Spec = Spec::new("stop-timeout")
     });
 
 pub(super) const ONLY_ON_HOLDER: Spec = Spec::new("only-on-holder")
-    .takes("true or false")
+    .takes_unquoted("true or false")
     .default("false")
     .says(&[
         "Whether the check runs only while this node holds an address that has it in `checks`, or any address if none has.",

@@ -10,10 +10,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use standin_cluster::{MoveRecord, MoveStage};
+use standin_cluster::{Cause, CauseLabel, MoveRecord, MoveStage};
 use standin_core::time::{Duration, Instant};
 
-use super::redaction;
 use crate::runtime::moves_file::Record;
 
 /// The most events of one address, and the most gaps.
@@ -30,11 +29,17 @@ const SLOW_START: Duration = Duration::from_secs(10);
 pub(super) const RECORDED_AFTER: i64 = 2_000;
 /// A running machine has an input more often than this.
 const STALLED_AFTER: Duration = Duration::from_secs(2);
-/// Parts of the reasons with which any release records a holder that it has found, without having seen the move.
-const UNOBSERVED: [&str; 2] = ["the daemon on this node", "when this node reached it"];
 /// The causes of moves that no failure has forced.
-const PLANNED: [&str; 8] =
-    ["by_hand", "drained", "node_ready", "reload", "removed", "shutdown", "spread", "stopped"];
+const PLANNED: [CauseLabel; 8] = [
+    CauseLabel::ByHand,
+    CauseLabel::Drained,
+    CauseLabel::NodeReady,
+    CauseLabel::Reload,
+    CauseLabel::Removed,
+    CauseLabel::Shutdown,
+    CauseLabel::Spread,
+    CauseLabel::Stopped,
+];
 
 /// The time of day, in the milliseconds since 1970 that all of the page's times have.
 pub(super) fn unix_millis() -> i64 {
@@ -62,13 +67,13 @@ pub(super) struct Event {
 pub(super) struct What {
     pub(super) from: Option<IpAddr>,
     pub(super) to: Option<IpAddr>,
-    /// Without private text.
-    pub(super) why: String,
+    /// [Withheld](Cause::withheld), so that moves which differ only in private text are one event.
+    pub(super) why: Cause,
     pub(super) stage: MoveStage,
     pub(super) has_downtime: bool,
     /// The downtime is an upper bound.
     pub(super) at_most: bool,
-    /// None if an earlier daemon has recorded it: the file has no causes.
+    /// None if an earlier daemon has recorded it: the file has no labels of causes.
     pub(super) is_planned: Option<bool>,
     /// This node saw it happen, and did not only find its result.
     pub(super) is_observed: bool,
@@ -157,8 +162,7 @@ impl History {
             && one.to.is_some()
             && (one.from.is_some() || one.stage == MoveStage::Withdrawn);
         let unseen_for = if has_gap { (unix_millis() - RECORDED_AFTER - began).max(1) } else { 0 };
-        let is_planned =
-            PLANNED.contains(&one.cause.as_str()) && one.to.is_some() && one.downtime < Some(SLOW_START);
+        let is_planned = PLANNED.contains(&one.cause) && one.to.is_some() && one.downtime < Some(SLOW_START);
         self.add(record, began..began + unseen_for, Some(is_planned));
     }
 
@@ -182,12 +186,12 @@ impl History {
         let what = What {
             from: record.from_address,
             to: record.to_address,
-            why: redaction::reason(&record.moved.why),
+            why: record.moved.why.withheld(),
             stage: record.stage,
             has_downtime: record.down_seconds.is_some(),
             at_most: record.at_most,
             is_planned,
-            is_observed: !UNOBSERVED.iter().any(|words| record.moved.why.contains(words)),
+            is_observed: !record.moved.why.is_unobserved(),
         };
         let events = self.past.events.entry(record.moved.address).or_insert_with(|| Arc::clone(&self.none));
         let can_join = |Joinable { event, .. }: &Joinable| {

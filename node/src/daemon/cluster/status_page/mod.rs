@@ -1,14 +1,13 @@
 //! `status-page`: the cluster in a browser, and as `/status.json`.
 //!
 //! The server asks the driver for a copy of the status when a client needs one, so a page without viewers costs nothing. It
-//! removes what is private from that copy, and words it once for all viewers. The browser only draws, and notices by itself when
-//! the answers stop.
+//! words that copy once for all viewers, for [`Audience::Page`], which sees no output, commands or paths. The browser only draws,
+//! and notices by itself when the answers stop.
 //!
 //! | module | job |
 //! |---|---|
 //! | `site` | the routes, and how old their data may be |
 //! | `history` | each address's moves, and the times in which this node could not see them |
-//! | `redaction` | removes output, commands and paths |
 //! | `stable_json`, `page_json` | the bodies of `/status.json` and `/page.json` |
 //! | `rows`, `timeline` | the page's table of addresses |
 //! | `document` | the page itself, from the HTML, CSS and JavaScript files here |
@@ -16,7 +15,6 @@
 mod document;
 mod history;
 mod page_json;
-mod redaction;
 mod rows;
 mod site;
 mod stable_json;
@@ -26,7 +24,7 @@ mod timeline;
 
 use std::net::{IpAddr, SocketAddr};
 
-use standin_cluster::{Cluster, Renumbering, Status};
+use standin_cluster::{Audience, Cluster, Reader, Renumbering, Status};
 use standin_core::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 
@@ -34,8 +32,14 @@ use self::history::{History, Past, unix_millis};
 use self::site::Pages;
 use super::edits::Edits;
 use crate::clock::Clock;
+use crate::os::instance;
 use crate::runtime::http::Server;
 use crate::runtime::moves_file::Record;
+
+/// For whom the page is worded.
+fn viewer() -> Reader<'static> {
+    instance::reader(Audience::Page)
+}
 
 /// The driver's side.
 #[derive(Debug)]

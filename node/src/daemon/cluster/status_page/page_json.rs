@@ -8,13 +8,12 @@ use serde_json::{Value, json};
 use standin_cluster::{MoveStage, NodeStatus, Status, summarise};
 
 use super::history::Event;
-use super::rows::{self, Row, brief_state};
+use super::rows::{self, Row};
 use super::timeline::{Present, Span};
-use super::{Snapshot, document};
+use super::{Snapshot, document, viewer};
 use crate::config::words::joined;
-use crate::os::instance;
-use crate::report::verdict::{Verdict, is_in_maintenance};
-use crate::report::{OnDisk, Tone, findings, notes};
+use crate::report::verdict::Verdict;
+use crate::report::{OnDisk, Tone, findings, nodes, notes};
 
 const MOVES_SHOWN: usize = 20;
 /// A row that only the search shows has no more, which bounds the size of the answer.
@@ -23,8 +22,7 @@ const SPANS_OF_HIDDEN_ROW: usize = 5;
 pub(super) fn build(snapshot: &Snapshot) -> Value {
     let Snapshot { status, past, now, sequence, renumbering, open_port, .. } = snapshot;
     let this = status.node(status.this_node).map(|node| node.address);
-    let findings = findings::all(status, &OnDisk { reload_error: None, renumbering: *renumbering }, None);
-    let finding = |(label, tone, text): findings::Finding| json!({ "label": label.trim(), "tone": tone, "text": instance::in_commands(text) });
+    let on_disk = OnDisk { reload_error: None, renumbering: *renumbering };
     json!({
         "document": document::version(),
         "source": { "address": this, "name": rows::name(status, status.this_node), "started": past.started },
@@ -32,7 +30,7 @@ pub(super) fn build(snapshot: &Snapshot) -> Value {
         "now": now,
         "port": open_port,
         "verdict": Verdict::of(status),
-        "findings": Value::from_iter(findings.into_iter().map(finding)),
+        "findings": findings::lines(status, &on_disk, viewer()),
         "rows": Value::from_iter(rows::rows(snapshot).iter().enumerate().map(|(at, row)| row_json(status, row, at < rows::SHOWN))),
         "majority": notes::majority(status),
         "nodes": Value::from_iter(status.nodes.iter().map(|node| node_json(status, node, *open_port))),
@@ -85,7 +83,7 @@ fn node_json(status: &Status, node: &NodeStatus, open_port: Option<u16>) -> Valu
     ];
     let tone = match node.problems.is_empty() {
         true => Tone::Good,
-        false if is_in_maintenance(node) => Tone::Planned,
+        false if node.is_in_maintenance() => Tone::Planned,
         false => Tone::Bad,
     };
     // The check of a role is down on every replica.
@@ -104,7 +102,7 @@ fn node_json(status: &Status, node: &NodeStatus, open_port: Option<u16>) -> Valu
         "address": node.address,
         "link": open_port.map(|port| format!("http://{}/", SocketAddr::new(node.address, port))),
         "roles": joined(roles.into_iter().filter_map(|(applies, role)| applies.then_some(role)), ", "),
-        "state": brief_state(status, node),
+        "state": nodes::brief_state(status, node, viewer()),
         "tone": tone,
         "serves": if is_known { status.served_by(node.number).count().to_string() } else { "?".into() },
         "tags": Value::from_iter(checks.chain(node.version.iter().map(|version| json!({ "text": version })))),
@@ -135,7 +133,7 @@ fn moves_json(Snapshot { status, past, .. }: &Snapshot) -> Value {
             "from": what.from.map(|host| host_json(status, host)),
             "to": what.to.map(|host| host_json(status, host)),
             "is_unknown": is_unknown,
-            "why": what.why,
+            "why": what.why.describe(viewer()),
             "downtime": event.downtime(),
             "at_most": what.at_most,
             "is_ongoing": is_last && what.to.is_none() && !is_unknown && !event.is_stored(),

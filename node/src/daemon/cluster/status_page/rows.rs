@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use standin_cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
 
-use super::Snapshot;
 use super::history::identity;
 use super::timeline::{Present, Timeline};
+use super::{Snapshot, viewer};
 use crate::config::words::joined;
 use crate::report::{Tone, nodes};
 
@@ -112,7 +112,7 @@ fn state(status: &Status, one: &AddressStatus, groups: &BTreeMap<&String, Vec<u3
 fn problem(status: &Status, one: &AddressStatus) -> Option<String> {
     let router = one.router.map(|router| router.state);
     if let Some(outage) = &one.service_outage {
-        Some(outage.why.clone())
+        Some(outage.why.to_string())
     } else if let Some(node) = one.assigned_to().filter(|_| one.node.is_none()) {
         Some(format!("{} is claiming it", name(status, node)))
     } else if router == Some(RouterState::NoRoute) {
@@ -134,13 +134,16 @@ fn obstacle(status: &Status, one: &AddressStatus, node: &NodeStatus) -> String {
     let cause = if !one.permits(node.number) {
         Some("not among its `nodes`".into())
     } else if !node.problems.iter().all(is_unhealthy) {
-        Some(brief_state(status, node))
+        Some(nodes::brief_state(status, node, viewer()))
     } else if let Some(check) = down {
         Some(format!("{} is down", check.name))
     } else if let Some(service) = failed {
         Some(service.to_string())
     } else {
-        link.map(|link| format!("{} {}", link.name, link.problem.as_deref().unwrap_or("has no link")))
+        link.map(|link| match &link.problem {
+            Some(problem) => format!("{} {problem}", link.name),
+            None => format!("{} has no link", link.name),
+        })
     };
     match (cause, one.last_resort.contains(&node.number)) {
         (Some(cause), true) => format!("only as a last resort, {cause}"),
@@ -166,13 +169,4 @@ fn description(one: &AddressStatus) -> String {
 pub(super) fn name(status: &Status, number: u32) -> String {
     let name = |node: &NodeStatus| node.host_name.map_or_else(|| node.address.to_string(), String::from);
     status.node(number).map_or_else(|| number.to_string(), name)
-}
-
-/// A node's state without its explanation.
-pub(super) fn brief_state(status: &Status, node: &NodeStatus) -> String {
-    if node.shut_down_unix_micros.is_some() {
-        return "shut down".into();
-    }
-    let state = nodes::short_state(status, node);
-    joined(state.split("; ").filter_map(|problem| problem.split(": ").next()), ", ")
 }

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
-use super::{Snapshot, document, page_json, redaction, stable_json};
+use super::{Snapshot, document, page_json, stable_json};
 use crate::clock::steady_now;
 use crate::os::mutex::lock;
 use crate::runtime::http::{self, Limits, Response, Site};
@@ -32,7 +32,7 @@ pub(super) struct Pages {
     latest: Mutex<Option<Arc<Content>>>,
 }
 
-/// A redacted copy, and its bodies once a client has asked for them.
+/// A copy of the status, and its bodies once a client has asked for them.
 #[derive(Debug)]
 struct Content {
     snapshot: Snapshot,
@@ -60,8 +60,7 @@ impl Pages {
         if self.younger_than(COPIED_EVERY).is_none() {
             let (reply, copy) = oneshot::channel();
             self.driver.send(reply).await.ok()?;
-            let mut snapshot = copy.await.ok()?;
-            redaction::redact(&mut snapshot.status);
+            let snapshot = copy.await.ok()?;
             *lock(&self.latest) =
                 Some(Arc::new(Content { snapshot, page: OnceLock::new(), stable: OnceLock::new() }));
         }

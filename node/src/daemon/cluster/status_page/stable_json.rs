@@ -1,73 +1,156 @@
 //! `/status.json`: the fields of `standin status --json` that may be public, and the verdict. Programs rely on these names.
+//!
+//! No field here may have a type that serialises private text.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::ops::Not;
 
+use serde::Serialize;
 use serde_json::{Value, json};
+use standin_cluster::{
+    AddressStatus, Audience, HostName, Level, NodeStatus, Problem, Reader, Risk, Status, Warning,
+};
 
 use super::{Snapshot, rows};
 use crate::report::verdict::Verdict;
-use crate::report::{self, OnDisk, times};
+use crate::report::{OnDisk, is_paused, next_steps, nodes, risks, times, warnings};
 
-/// A field that the command gains later stays out until it is listed here.
-const FIELDS: [&str; 16] = [
-    "addresses",
-    "holders_unknown",
-    "majority",
-    "next_steps",
-    "nodes",
-    "paused",
-    "protected",
-    "quorum_lost",
-    "risk_kinds",
-    "risks",
-    "this_node",
-    "trouble_kinds",
-    "troubles",
-    "unavailable",
-    "unserved",
-    "well",
-];
-const OF_NODE: [&str; 11] = [
-    "address",
-    "drained",
-    "healthy",
-    "leads",
-    "name",
-    "number",
-    "problem_kinds",
-    "problems",
-    "up",
-    "version",
-    "witness",
-];
-const OF_ADDRESS: [&str; 6] =
-    ["address", "moved_by_hand", "node", "node_name", "recent_failovers", "service_outage"];
+const READER: Reader<'_> = Reader { audience: Audience::Page, instance: None };
+
+#[derive(Serialize)]
+struct PublicStatus<'a> {
+    addresses: Vec<PublicAddress>,
+    #[serde(skip_serializing_if = "Not::not")]
+    holders_unknown: bool,
+    majority: Option<bool>,
+    next_steps: Vec<String>,
+    nodes: Vec<PublicNode<'a>>,
+    paused: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    protected: Option<bool>,
+    #[serde(skip_serializing_if = "Not::not")]
+    quorum_lost: bool,
+    risk_kinds: Vec<&'static str>,
+    risks: Vec<String>,
+    this_node: u32,
+    trouble_kinds: Vec<&'static str>,
+    troubles: Vec<String>,
+    unavailable: Vec<IpAddr>,
+    unserved: Vec<IpAddr>,
+    verdict: PublicVerdict,
+    well: bool,
+}
+
+#[derive(Serialize)]
+struct PublicVerdict {
+    level: Level,
+    sentence: String,
+}
+
+#[derive(Serialize)]
+struct PublicNode<'a> {
+    address: IpAddr,
+    drained: bool,
+    healthy: Option<bool>,
+    leads: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<HostName>,
+    number: u32,
+    problem_kinds: Vec<&'static str>,
+    problems: Vec<String>,
+    up: bool,
+    version: Option<&'a str>,
+    witness: bool,
+}
+
+#[derive(Serialize)]
+struct PublicAddress {
+    address: IpAddr,
+    eligible: Vec<u32>,
+    #[serde(skip_serializing_if = "Not::not")]
+    moved_by_hand: bool,
+    node: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node_name: Option<HostName>,
+    recent_failovers: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    service_outage: Option<PublicOutage>,
+    since: Option<String>,
+}
+
+#[derive(Serialize)]
+struct PublicOutage {
+    failed: bool,
+    seconds: u32,
+    why: String,
+}
 
 pub(super) fn build(snapshot: &Snapshot) -> Value {
     let status = &snapshot.status;
-    let mut object =
-        report::json::status(status, &OnDisk { reload_error: None, renumbering: snapshot.renumbering }, &[]);
-    keep(&mut object, &FIELDS);
-    for at in 0..status.nodes.len() {
-        keep(&mut object["nodes"][at], &OF_NODE);
-    }
+    let on_disk = OnDisk { reload_error: None, renumbering: snapshot.renumbering };
+    let Verdict { level, sentence, .. } = Verdict::of(status);
+    let risks = risks::all(status, READER);
+
     let mut since = BTreeMap::new();
     for row in rows::rows(snapshot) {
         since.extend(row.addresses.iter().filter_map(|address| Some((*address, row.timeline.since?))));
     }
-    for (at, one) in status.addresses.iter().enumerate() {
-        let address = &mut object["addresses"][at];
-        keep(address, &OF_ADDRESS);
-        address["eligible"] = json!(one.eligible);
-        address["since"] = json!(since.get(&one.address).map(|millis| times::timestamp_of(millis * 1_000)));
-    }
-    let Verdict { level, sentence, .. } = Verdict::of(status);
-    object["verdict"] = json!({ "level": level, "sentence": sentence });
-    object
+    let addresses = status
+        .addresses
+        .iter()
+        .map(|address| public_address(status, address, since.get(&address.address).copied()));
+
+    json!(PublicStatus {
+        addresses: addresses.collect(),
+        holders_unknown: !status.knows_holders(),
+        majority: status.majority,
+        next_steps: next_steps::sentences(status, READER),
+        nodes: status.nodes.iter().map(|node| public_node(status, node)).collect(),
+        paused: is_paused(status),
+        protected: status.protected,
+        quorum_lost: status.quorum_lost,
+        risk_kinds: risks.iter().map(Risk::kind).collect(),
+        risks: risks.iter().map(|risk| risk.describe(READER)).collect(),
+        this_node: status.this_node,
+        trouble_kinds: status.warnings.iter().map(Warning::kind).collect(),
+        troubles: warnings::sentences(status, &on_disk, READER),
+        unavailable: status.unavailable().collect(),
+        unserved: status.unserved().collect(),
+        verdict: PublicVerdict { level, sentence },
+        well: status.is_healthy(),
+    })
 }
 
-fn keep(object: &mut Value, fields: &[&str]) {
-    if let Some(object) = object.as_object_mut() {
-        object.retain(|name, _| fields.contains(&name.as_str()));
+fn public_node<'a>(status: &Status, node: &'a NodeStatus) -> PublicNode<'a> {
+    PublicNode {
+        address: node.address,
+        drained: node.drained().is_some(),
+        healthy: node.healthy,
+        leads: status.leader == Some(node.number),
+        name: node.host_name,
+        number: node.number,
+        problem_kinds: node.problems.iter().map(Problem::kind).collect(),
+        problems: nodes::problems(status, node, READER),
+        up: node.up,
+        version: node.version.as_deref(),
+        witness: node.witness,
+    }
+}
+
+fn public_address(status: &Status, address: &AddressStatus, since_millis: Option<i64>) -> PublicAddress {
+    PublicAddress {
+        address: address.address,
+        eligible: address.eligible.clone(),
+        moved_by_hand: address.moved_by_hand,
+        node: address.node,
+        node_name: address.node.and_then(|node| status.node(node)?.host_name),
+        recent_failovers: address.recent_failovers,
+        service_outage: address.service_outage.as_ref().map(|outage| PublicOutage {
+            failed: outage.failed,
+            seconds: outage.seconds,
+            why: outage.why.to_string(),
+        }),
+        since: since_millis.map(|millis| times::timestamp_of(millis * 1_000)),
     }
 }

@@ -1,10 +1,11 @@
-//! Timelines, rows and redaction, from made-up histories.
+//! Timelines, rows and what stays private, from made-up histories.
 
 use serde_json::json;
-use standin_cluster::{AddressStatus, MoveStage, NodeStatus};
+use standin_cluster::{AddressStatus, Cause, MoveStage, NodeStatus};
 
 use super::timeline::{Kind, Present, Timeline};
 use super::*;
+use crate::report::{OnDisk, findings};
 use crate::runtime::moves_file::Move;
 
 const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
@@ -20,7 +21,7 @@ fn host(number: u32) -> IpAddr {
 }
 
 fn record(from: Option<u32>, to: Option<u32>, down_seconds: Option<f64>, why: &str) -> Record {
-    let moved = Move { time: String::new(), address: ADDRESS, from, to, why: why.into() };
+    let moved = Move { time: String::new(), address: ADDRESS, from, to, why: Cause::of_stored(why, None) };
     Record { from_address: from.map(host), to_address: to.map(host), down_seconds, ..moved.into() }
 }
 
@@ -148,59 +149,98 @@ fn thousands_of_addresses_share_a_few_rows_and_all_have_a_history() {
     );
 }
 
-#[test]
-fn a_secret_in_any_private_text_reaches_no_route_and_changes_no_verdict() {
-    let (failure, name) = ("exited with status 1: SECRET", json!({ "number": 1, "address": host(1) }));
-    let reason = format!("node 1 was unhealthy: check db is down: {failure}");
+const FAILURE: &str = "exited with status 1: SECRET";
+
+/// A secret in every field that can hold the output of a program, a command or a path. It is written as the control socket
+/// has it.
+fn status_with_secrets() -> Status {
+    let name = json!({ "number": 1, "address": host(1) });
+    let reason = format!("node 1 was unhealthy: check db is down: {FAILURE}");
+
     let mut value = json!(three_nodes());
     value["key"] = json!({ "file": "/SECRET", "peers": { host(2).to_string(): "other" } });
+    value["fence"] = json!(standin_cluster::Fence::Packets);
     value["protected"] = json!(false);
     value["beacons"] = json!([{ "interface": "eth0", "reaches": [], "problem": "SECRET" }]);
+
     let node = &mut value["nodes"][1];
-    node["problems"] = json!([{ "kind": "unhealthy", "reason": format!("check db is down: {failure}") }]);
+    node["problems"] = json!([{ "kind": "unhealthy", "reason": format!("check db is down: {FAILURE}") }]);
     node["checks"] = json!([{ "name": "db", "up": false, "failure": "http://app:SECRET@db: refused" }]);
-    node["remarks"] =
-        json!([{ "name": "web.service", "is_check": false, "kind": "failed-start", "detail": "SECRET" }]);
+    node["remarks"] = json!([
+        { "name": "web.service", "is_check": false, "kind": "failed-start", "detail": "SECRET" },
+        { "name": "db", "is_check": true, "kind": "cannot-run", "detail": "SECRET" },
+    ]);
     for field in ["fence_fallback", "cannot_restart", "cannot_store", "recorder_stopped", "unsafe_files"] {
         node[field] = json!("/SECRET: denied");
     }
+    value["nodes"][0]["cannot_restart"] = json!("another SECRET");
+
     value["addresses"] = json!([{
         "address": ADDRESS, "node": 0, "moved_by_hand": false, "eligible": [0], "last_resort": [],
-        "claim": { "state": "verified", "node": 0, "problem": failure },
-        "recent_failovers": 3, "recent_failure": reason, "last_move": { "why": reason },
-        "services": [{ "node": 1, "name": "db.service", "is_check": false, "state": "failed", "problem": "SECRET" }],
+        "claim": { "state": "verified", "node": 0, "problem": FAILURE },
+        "recent_failovers": 3, "recent_failure": reason,
+        "last_move": { "why": format!("node 1 could not claim {ADDRESS}: SECRET") },
+        "services": [
+            { "node": 1, "name": "db.service", "is_check": false, "state": "failed", "problem": "SECRET" },
+            { "node": 1, "name": "mail.service", "is_check": false, "state": "up" },
+        ],
     }]);
     value["warnings"] = json!([
         { "kind": "not-reloaded", "file": "/SECRET", "valid": true },
         { "kind": "routes-failed", "node": name, "addresses": [ADDRESS], "problem": "SECRET" },
-        { "kind": "claim-failing", "node": name, "addresses": [ADDRESS], "problem": failure },
-        { "kind": "hook-failed", "node": name, "hook": "start", "problem": failure, "others": 0 },
+        { "kind": "endpoint-down", "node": name, "problem": "SECRET" },
+        { "kind": "claim-failing", "node": name, "addresses": [ADDRESS], "problem": FAILURE },
+        { "kind": "hook-failed", "node": name, "hook": "start", "problem": FAILURE, "others": 0 },
         { "kind": "unit-failed", "node": name, "unit": "db.service", "problem": "SECRET" },
-        { "kind": "check-cannot-run", "node": name, "check": "db", "failure": failure },
-        { "kind": "check-down", "node": name, "check": "db", "failure": failure },
+        { "kind": "unit-failed", "node": name, "unit": "mail.service", "problem": "SECRET" },
+        { "kind": "check-cannot-run", "node": name, "check": "db", "failure": FAILURE },
+        { "kind": "check-down", "node": name, "check": "db", "failure": FAILURE },
     ]);
+    serde_json::from_value(value).unwrap()
+}
+
+#[test]
+fn a_secret_in_any_private_text_reaches_no_route() {
     let mut history = History::resume(&[], 0);
-    for (number, why) in [reason, format!("node 1 could not claim {ADDRESS}: SECRET")].iter().enumerate() {
-        history.add(&record(Some(1), Some(0), Some(1.0), why), at(number as i64 * 5_000), Some(false));
+    let reasons = [
+        format!("node 1 was unhealthy: check db is down: {FAILURE}"),
+        format!("node 1 could not claim {ADDRESS}: SECRET"),
+    ];
+    for (time, why) in [0, 5_000].into_iter().zip(reasons) {
+        history.add(&record(Some(1), Some(0), Some(1.0), &why), at(time), Some(false));
     }
+
+    // Beacons are reported only while all nodes are up, and a wrong key only of a lost node.
     for is_lost in [false, true] {
-        let mut status: Status = serde_json::from_value(value.clone()).unwrap();
+        let mut status = status_with_secrets();
         status.nodes[2].up = !is_lost;
         status.nodes[2].problems.extend(is_lost.then_some(standin_cluster::Problem::Lost));
-        let bodies = |status: &Status| {
-            [page_json::build, stable_json::build].map(|build| build(&snapshot(status.clone(), &history)))
-        };
-        let before = bodies(&status);
-        assert!(before.iter().all(|body| body.to_string().contains("SECRET")));
-        redaction::redact(&mut status);
-        assert!(!json!(status).to_string().contains("SECRET"));
-        for (body, before) in bodies(&status).iter().zip(before) {
-            let text = body.to_string();
-            assert!(
-                !text.contains("SECRET") && text.contains("check db is down: exited with status 1"),
-                "{text}"
-            );
-            assert_eq!(body["verdict"], before["verdict"]);
+        let for_operator = findings::lines(&status, &OnDisk::default(), Reader::OPERATOR);
+        assert!(for_operator.iter().any(|line| line.text.contains("SECRET")));
+
+        let snapshot = snapshot(status, &history);
+        for build in [page_json::build, stable_json::build] {
+            let body = build(&snapshot).to_string();
+            assert!(!body.contains("SECRET"), "{body}");
+            assert!(!body.contains(standin_cluster::WITHHELD), "{body}");
         }
     }
+}
+
+#[test]
+fn the_routes_say_how_a_check_has_ended() {
+    let snapshot = snapshot(status_with_secrets(), &History::resume(&[], 0));
+
+    for build in [page_json::build, stable_json::build] {
+        let body = build(&snapshot).to_string();
+        assert!(body.contains("check db is down: exited with status 1"), "{body}");
+    }
+}
+
+#[test]
+fn the_number_of_risks_does_not_tell_whether_private_causes_differ() {
+    let body = stable_json::build(&snapshot(status_with_secrets(), &History::resume(&[], 0)));
+
+    let kinds = body["risk_kinds"].as_array().unwrap();
+    assert_eq!(kinds.iter().filter(|kind| *kind == "cannot_restart").count(), 1);
 }

@@ -41,7 +41,7 @@ macro_rules! values {
 }
 
 enums! {
-    cluster::Notice => Listening { node, address }, StartRefused(what),
+    cluster::Notice => Listening { node, address }, StartRefused { reason, cannot_listen },
         FenceChosen { fence, packets_failed, required }, RunState { to }, NodeUp { node, at, up, all },
         NodeDown { node, at, up, all }, NodeUnreachable { node, at, since, why }, StrangerRefused { from },
         FrameRefused { node, at, error }, FlagsChanged { node, at, from, to, cause }, LeaderChanged { from, to, at },
@@ -52,17 +52,17 @@ enums! {
         Acquired { address, interface }, AcquireFailed { address }, Announcing { address },
         Relocating { address, from, to }, Relocated { address, to }, AddressMissing { address },
         Releasing { address }, Released { address },
-        Moved { addresses, from, to, from_address, to_address, unserved, why, text }, RouteFailed { problem },
+        Moved { addresses, from, to, from_address, to_address, unserved, why, line }, RouteFailed { problem },
         CheckUp { check }, CheckDown { check, failure }, HookFailed { hook, address, failure }, Reloaded { file },
-        AddressesReloaded { added, removed }, RestartNeeded { change }, ReloadFailed { errors }, Stopping,
+        AddressesReloaded { added, removed }, RestartNeeded { change }, ReloadFailed { errors, can_be_forced }, Stopping,
         HandingOver { held }, HandoverTimedOut { held }, Woke { slept }, DiskStalled { since },
         AnnouncementsDropped { address, interface }, PathDown { node, at, local, remote },
         PathUp { node, at, local, remote }, ListenFailed { on, why }, RoutesMissing { address },
         InterfaceUnreachable { interface, problem }, InterfaceReachable { interface },
         StrayAddress { address, interface }, ResettingClients { address, count }, TooManyConnections { limit },
         AddressCheckDown { check, failure }, CheckDownEverywhere { check }, NodeStopped { node, at, up, all },
-        ConfigDiffers { at, sections }, Outage { addresses, at, unserved, why, text },
-        HolderUnknown { addresses, why, text }, HolderKnown { addresses, at, text }, Claiming { address },
+        ConfigDiffers { at, sections }, Outage { addresses, at, unserved, why, line },
+        HolderUnknown { addresses, why, line }, HolderKnown { addresses, at, line }, Claiming { address },
         Claimed { address, took }, ClaimLost { address }, ClaimFailed { address, problem },
         ClaimRefused { address, problem }, ClaimCancelled { address }, Paused { at, seconds }, Resumed { at },
         DrainPersists { seconds }, StateNotStored { file, error }, QuorumForced { voters, probed }, ForcedQuorumJoined { voters },
@@ -194,6 +194,14 @@ values! {
     ctdb::types::RecoveryMode => Self::Normal;
     ctdb::types::RunState => Self::Running;
     gossip::types::NodeId => Self::new(&[b'a'; 40]).unwrap();
+    cluster::Private => Self::new("text");
+    cluster::Failure => Self::private("text");
+    cluster::LinkProblem => Self::NoLink;
+    cluster::Cause => Self::PartnerUnreachable;
+    Box<cluster::MoveLine> => Self::new(cluster::MoveLine {
+        addresses: vec![[10, 0, 0, 1].into()], from: None, to: None, why: cluster::Cause::PartnerUnreachable,
+        event: cluster::MoveEvent::Moved, unserved: time::Duration(1), downtime: cluster::Downtime::Measured, has_left: false,
+    });
     text::Problems => crate::config::parse("nodse = 1\nport = 'x'").unwrap_err();
 }
 

@@ -1,6 +1,7 @@
 //! Between which hosts beacons pass, and since when, judged by their files and the faults of the clients' network.
 
 use standin_base::time::Duration;
+use standin_leases::addresses::link_problem::{LinkProblem, Verdict};
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
@@ -272,7 +273,12 @@ pub(crate) fn is_still_cut_off(world: &World<impl Simulated>, host: HostId) -> b
     let Some(status) = host::status(world, host) else { return false };
     let mut own =
         status.nodes.iter().filter(|it| it.number == status.this_node).flat_map(|it| &it.interfaces);
-    own.any(|it| it.problem.as_ref().is_some_and(|problem| problem.contains("cut off")))
+    own.any(|interface| interface.problem.as_ref().is_some_and(is_cut_off))
+}
+
+/// Whether a daemon has found that an interface does not reach its own network, or those behind the gateway.
+pub(crate) fn is_cut_off(problem: &LinkProblem) -> bool {
+    problem.verdict().is_some_and(Verdict::is_probed)
 }
 
 /// The longest time that a frame takes between two hosts, beyond that of the wire.

@@ -24,7 +24,7 @@ use super::address_checks::Demands;
 use super::stability::partner;
 use crate::beacons::capture::{PING, REPLY};
 use crate::check::observe::assumptions::Assumption;
-use crate::check::observe::client_link::{NOTICE, Passage, delay};
+use crate::check::observe::client_link::{NOTICE, Passage, delay, is_cut_off};
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::observe::timeline::before;
 use crate::check::observe::wire::is_read;
@@ -389,7 +389,7 @@ impl Rule for Beacons {
                 self.senior.remove(address);
             }
         } else if let Notice::InterfaceUnreachable { problem, .. } = notice
-            && problem.contains("cut off")
+            && is_cut_off(problem)
             && seen.horizon(world.now()).is_some_and(|from| {
                 seen.hosts.get(host).daemon.was(Daemon::Running, from)
                     && seen.hosts.get(host).eligibility.reach.may_be_cut_off.was(false, from)

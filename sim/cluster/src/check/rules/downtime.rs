@@ -8,7 +8,9 @@ use std::net::IpAddr;
 
 use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
-use standin_cluster::Notice;
+use standin_cluster::{Cause, Notice, Reader};
+use standin_leases::addresses::link_problem::{self, LinkProblem};
+use standin_leases::addresses::reason::Obstacle;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -24,7 +26,6 @@ use crate::provider::has_claim;
 const SHORTFALL: Duration = Duration::from_millis(200);
 /// By how much it may be too long, besides the interval of a check: a few lost heartbeats at either end.
 const EXCESS: Duration = Duration::from_secs(1);
-const DEAD_PORT: &str = "is cut off from its network";
 const BEACON_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One step of a run that found the cluster calm, and was the last so far.
@@ -105,6 +106,13 @@ impl Downtime {
     }
 }
 
+fn is_dead_port(cause: &Cause) -> bool {
+    matches!(
+        cause.obstacle(),
+        Some(Obstacle::Unreachable { problem: LinkProblem::Known(link_problem::Verdict::CutOff), .. })
+    )
+}
+
 impl Incident {
     /// The least and the most downtime that a true report of a move between these hosts can have.
     fn bounds(
@@ -112,7 +120,7 @@ impl Incident {
         seen: &Observer,
         address: IpAddr,
         (from, to): (HostId, HostId),
-        why: &str,
+        why: &Cause,
     ) -> Option<[Duration; 2]> {
         let failover = self.addresses.get(&address).filter(|failover| failover.from == from)?;
         let holder = seen.hosts.get(from);
@@ -120,16 +128,18 @@ impl Incident {
         let arrival = if has_claim(&holder.file, address) { failover.claimed } else { failover.arrived };
         let (_, arrived) = arrival.filter(|(host, _)| *host == to)?;
         let whole = arrived.since(self.at);
-        if why.contains("was lost") && holder.daemon.was(Daemon::Down, self.at) {
+        if matches!(why.obstacle(), Some(Obstacle::Lost { .. })) && holder.daemon.was(Daemon::Down, self.at) {
             return Some([arrived.since(failover.left?), whole + EXCESS]);
         }
-        if why.contains(DEAD_PORT) {
+        if is_dead_port(why) {
             let has_failed =
                 self.linked.contains(&(from, to)) && seen.client_link.passage(from, to).since == self.at;
             return has_failed.then_some([whole, whole + BEACON_INTERVAL + EXCESS]);
         }
         let interval = holder.file.checks.iter().map(|check| check.every.max(check.timeout)).max()?;
-        let has_failed = why.contains("was unhealthy: check") && holder.eligibility.began_to_fail(self.at);
+        let is_unhealthy = matches!(why.obstacle(), Some(Obstacle::Unhealthy { .. }));
+        let has_failed =
+            is_unhealthy && why.failed_check().is_some() && holder.eligibility.began_to_fail(self.at);
         has_failed.then_some([whole, whole + interval + EXCESS])
     }
 }
@@ -198,7 +208,7 @@ impl Rule for Downtime {
             to_address: Some(to),
             unserved,
             why,
-            text,
+            line,
             ..
         } = notice
         else {
@@ -227,7 +237,7 @@ impl Rule for Downtime {
             return Ok(());
         }
         // A node that has missed no beacon cannot date a dead port, and reports no downtime.
-        if why.contains(DEAD_PORT) && host != from && host != to && !text.contains("down for") {
+        if is_dead_port(why) && host != from && host != to && !line.has_downtime() {
             return Ok(());
         }
         let bounds = addresses.iter().map(|address| incident.bounds(seen, *address, (from, to), why));
@@ -239,6 +249,7 @@ impl Rule for Downtime {
         // Clocks may differ by 1 %.
         let drift = Duration(most.0 / 50);
         if *unserved + SHORTFALL + drift < least || *unserved > most + drift {
+            let text = line.describe(Reader::OPERATOR);
             let what =
                 format!("{host} has recorded \"{text}\", but the downtime was between {least} and {most}");
             return Err(Violation::safety("reported-downtime-is-true", what));

@@ -9,8 +9,9 @@ use std::net::IpAddr;
 
 use standin_base::sorted::{SortedMap, SortedSet};
 use standin_base::time::Duration;
-use standin_cluster::{AddressConfig, Cluster, Notice};
+use standin_cluster::{AddressConfig, Cause, Cluster, Notice, Reader};
 use standin_leases::Member;
+use standin_leases::addresses::reason::Reason;
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -58,6 +59,14 @@ struct GroupMove {
     blames_holder: bool,
 }
 
+/// The node of which a cause says that it could not serve, or that it can.
+fn subject(cause: &Cause) -> Option<IpAddr> {
+    if let Some(Reason::Failback(node) | Reason::First(node)) = cause.reason() {
+        return node.address();
+    }
+    cause.blamed_node()
+}
+
 impl History {
     /// The host that a record about a node may mean: a clone of it that has had the address, or else its own.
     fn holder_as(&self, node: HostId, address: IpAddr) -> HostId {
@@ -93,14 +102,14 @@ impl History {
     }
 
     fn check_reason(&mut self, seen: &Observer, host: HostId, notice: &Notice) -> Verdict {
-        let Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, text, .. } =
+        let Notice::Moved { addresses, from_address: Some(from), to_address: Some(to), why, line, .. } =
             notice
         else {
             return Ok(());
         };
         let (it, now) = (seen.hosts.get(host), seen.hosts.now);
-        let is_rebalanced = why.contains("rebalanced");
-        let is_blamed = why.contains(&format!("node {from} "));
+        let is_rebalanced = matches!(why.reason(), Some(Reason::Rebalanced));
+        let is_blamed = subject(why) == Some(*from);
         for one in it.file.addresses.iter().filter(|one| addresses.contains(&one.address)) {
             let mut preferred = members_of_group(&it.file, one.address).flat_map(|member| &member.prefer);
             let is_failback = is_rebalanced && preferred.find(|node| [from, to].contains(node)) == Some(to);
@@ -116,6 +125,7 @@ impl History {
                 } else {
                     "the rest of its group has another reason"
                 };
+                let text = line.describe(Reader::OPERATOR);
                 let what = format!("{host} has recorded \"{text}\", but {fact}");
                 return Err(Violation::safety("recorded-reason-is-true", what));
             }
@@ -168,11 +178,11 @@ impl Rule for History {
             self.leased.insert(host, world.now());
         }
         self.check_reason(seen, host, notice)?;
-        let (addresses, from, to, text) =
-            if let Notice::Moved { addresses, from_address, to_address, text, .. } = notice {
-                (addresses, *from_address, *to_address, text)
-            } else if let Notice::Outage { addresses, at, text, .. } = notice {
-                (addresses, None, Some(*at), text)
+        let (addresses, from, to, line) =
+            if let Notice::Moved { addresses, from_address, to_address, line, .. } = notice {
+                (addresses, *from_address, *to_address, line)
+            } else if let Notice::Outage { addresses, at, line, .. } = notice {
+                (addresses, None, Some(*at), line)
             } else {
                 return Ok(());
             };
@@ -194,6 +204,7 @@ impl Rule for History {
             && recent.is_some()
             && Some(entry.address) != to
         {
+            let text = line.describe(Reader::OPERATOR);
             let what = format!("{host} has recorded \"{text}\" with the number of {}", entry.address);
             return Err(Violation::safety("recorded-move-happened", what));
         }
@@ -202,8 +213,8 @@ impl Rule for History {
             // down on a node that keeps the address.
             let has_service = |one: &AddressConfig| !one.units.is_empty() || !one.holder_checks.is_empty();
             let follows_service = members_of_group(&seen.hosts.get(host).file, address).any(has_service)
-                || text.contains("its service was down")
-                    && seen.may_be_paused(seen.hosts.running, Moment::START);
+                || (matches!(line.why.innermost(), Cause::ServiceDown { .. })
+                    && seen.may_be_paused(seen.hosts.running, Moment::START));
             let recent = recent.filter(|_| !host::provider(world).knows(address) && !follows_service);
             if recent.is_none() && !seen.membership.counts(host) {
                 continue;
@@ -226,6 +237,7 @@ impl Rule for History {
                 }),
             };
             if let Some(doubt) = doubt {
+                let text = line.describe(Reader::OPERATOR);
                 let what = format!("{host} has recorded \"{text}\", but of {address}: {doubt}");
                 return Err(Violation::safety("recorded-move-happened", what));
             }

@@ -76,12 +76,11 @@ impl Rule for Recovery {
         notice: &Notice,
     ) -> Verdict {
         let waited = world.now().since(seen.hosts.get(host).started);
-        if let Notice::StartRefused(why) = notice
-            && why.starts_with("cannot listen")
+        if let Notice::StartRefused { reason, cannot_listen: true } = notice
             && seen.layout.address(host).is_ipv6()
             && waited < ADDRESS_WAIT
         {
-            let what = format!("{host} has exited only {waited} after its start: {why}");
+            let what = format!("{host} has exited only {waited} after its start: {reason}");
             return Err(Violation::liveness("start-waits-for-address", what));
         }
         Ok(())

@@ -190,9 +190,7 @@ impl Rule for Reloads {
             self.accepted(seen, world, host)?;
             self.able = self.able.without(host);
             self.rollout = self.follow_rollout(seen, world, host);
-        } else if let Notice::ReloadFailed { errors } = notice
-            && errors.iter().any(|line| line.contains("--force"))
-        {
+        } else if let Notice::ReloadFailed { can_be_forced: true, .. } = notice {
             self.refused(seen, world, host)?;
         } else if let Notice::FlagsChanged { at, to, .. } = notice
             && *at == seen.layout.address(host)

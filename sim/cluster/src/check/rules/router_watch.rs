@@ -129,7 +129,7 @@ impl Rule for RouterWatch {
                         continue;
                     }
                     self.looked += 1;
-                    let is_reported = status.typed_risks().iter().any(|risk| {
+                    let is_reported = status.risks().iter().any(|risk| {
                         matches!(risk, Risk::NoRoute { addresses, .. } | Risk::RouterSilent { addresses, .. } if addresses.contains(&one.address))
                     });
                     if is_reported && !tenure.may_report(now, one.watch_router) {

@@ -79,7 +79,7 @@ impl ServiceStatus {
                 |it: &Warning| matches!(it, Warning::UnitFailed { node, unit, .. } if is_own(node, unit));
             let is_risk =
                 |it: &Risk| matches!(it, Risk::FailedStart { node, name, .. } if is_own(node, name));
-            if !status.warnings.iter().any(is_problem) && !status.typed_risks().iter().any(is_risk) {
+            if !status.warnings.iter().any(is_problem) && !status.risks().iter().any(is_risk) {
                 let what =
                     format!("the last start of {unit} has failed on {host}, but its status does not say so");
                 return Err(Violation::safety("failed-start-is-reported", what));

@@ -8,7 +8,7 @@
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
-use standin_cluster::{Cluster, Config, Problem, Risk, Status, Warning};
+use standin_cluster::{Cluster, Config, Problem, Reader, Risk, Status, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
@@ -110,7 +110,7 @@ fn false_alarm(
             .host_at(node)
             .is_some_and(|host| seen.hosts.get(host).eligibility.is_up(check, from) == Some(true))
     };
-    let risk = status.typed_risks().into_iter().find(|risk| {
+    let risk = status.risks().into_iter().find(|risk| {
         if let Risk::NoStandby { node, addresses, failing } = risk {
             failing.iter().any(|it| is_up(it.node.address, &it.check))
                 || failing.is_empty() && addresses.iter().any(|address| has_standby(node.address, address))
@@ -123,9 +123,9 @@ fn false_alarm(
         }
     });
     problem
-        .map(Problem::to_string)
-        .or_else(|| warning.map(Warning::to_string))
-        .or_else(|| Some(risk?.to_string()))
+        .map(|problem| problem.describe(Reader::OPERATOR))
+        .or_else(|| warning.map(|warning| warning.describe(Reader::OPERATOR)))
+        .or_else(|| Some(risk?.describe(Reader::OPERATOR)))
 }
 
 /// A calm node of which a status is wrong about whether its daemon could start again.
@@ -136,7 +136,7 @@ fn misjudged_restart(
     nodes: HostSet,
 ) -> Option<HostId> {
     let mut named = Vec::new();
-    for risk in status.typed_risks() {
+    for risk in status.risks() {
         if let Risk::CannotRestart { nodes, .. } = risk {
             named.extend(nodes.iter().map(|node| node.address));
         }

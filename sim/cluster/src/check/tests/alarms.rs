@@ -1,7 +1,8 @@
 //! Problems, risks and reasons that are reported without a cause, or omitted.
 
-use standin_sim_engine::kit_helpers::usual_vip4;
+use standin_leases::addresses::reason::Reason;
 
+use super::reports::moved;
 use super::*;
 
 pub(super) const PROOFS: &[Proof] = &[
@@ -41,16 +42,7 @@ fn broken_file_that_is_not_reported() -> Option<&'static str> {
 
 fn failback_that_is_called_rebalancing() -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[]);
-    let notice = Notice::Moved {
-        addresses: vec![usual_vip4(0)],
-        from: Some(1),
-        to: Some(0),
-        from_address: Some([10, 0, 0, 2].into()),
-        to_address: Some([10, 0, 0, 1].into()),
-        unserved: Duration::ZERO,
-        why: "rebalanced".into(),
-        text: String::new(),
-    };
+    let notice = moved(Some(1), Some(0), Reason::Rebalanced.into(), Duration::ZERO);
     cluster.forge(HostId(1), notice);
     cluster.broken_within(1)
 }

@@ -12,7 +12,7 @@ pub(super) const PROOFS: &[Proof] = &[
 
 fn refusal_beside_a_standby() -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[]);
-    cluster.forge(HostId(0), Notice::ReloadFailed { errors: vec!["use --force".into()] });
+    cluster.forge(HostId(0), Notice::ReloadFailed { errors: Vec::new(), can_be_forced: true });
     cluster.broken_within(1)
 }
 

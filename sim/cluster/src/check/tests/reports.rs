@@ -1,5 +1,7 @@
 //! The status or the history of moves is wrong.
 
+use standin_cluster::{Cause, CauseNode, Downtime, MoveEvent, MoveLine, ServiceFault};
+use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_sim_engine::kit_helpers::usual_vip4;
 use standin_sim_engine::world::fault::Target;
 
@@ -9,10 +11,10 @@ pub(super) const PROOFS: &[Proof] = &[
     ("status-matches-kernels", status_differs_from_the_hosts),
     ("healthy-means-served", || hosts_do_not_answer([0, 2])),
     ("no-risk-means-redundant", || hosts_do_not_answer([1, 2])),
-    ("reported-downtime-is-true", || downtime_is_reported(LOSS, Some(0))),
-    ("reported-downtime-is-true", || downtime_is_reported(LOSS, Some(9))),
-    ("reported-downtime-is-true", || downtime_is_reported(FAILED_CHECK, Some(0))),
-    ("reported-downtime-is-true", || downtime_is_reported(FAILED_CHECK, Some(9))),
+    ("reported-downtime-is-true", || downtime_is_reported(Mishap::PowerLoss, Some(0))),
+    ("reported-downtime-is-true", || downtime_is_reported(Mishap::PowerLoss, Some(9))),
+    ("reported-downtime-is-true", || downtime_is_reported(Mishap::FailedCheck, Some(0))),
+    ("reported-downtime-is-true", || downtime_is_reported(Mishap::FailedCheck, Some(9))),
     ("recorded-move-happened", || move_is_invented(Some(0), Some(2))),
     ("recorded-move-happened", || move_is_invented(Some(2), Some(0))),
     ("recorded-move-happened", || move_is_invented(None, Some(0))),
@@ -23,11 +25,12 @@ pub(super) const PROOFS: &[Proof] = &[
     ("failing-check-is-reported", check_hook_is_not_run),
 ];
 
-/// The reason that a report gives, and the action behind it. Without one, n0 loses power.
-type Cause = (&'static str, Option<&'static str>);
-
-const LOSS: Cause = ("was lost", None);
-const FAILED_CHECK: Cause = ("was unhealthy: check web", Some("check-fail n0 web"));
+/// What happens to n0, which has the address.
+#[derive(Clone, Copy)]
+enum Mishap {
+    PowerLoss,
+    FailedCheck,
+}
 
 fn status_differs_from_the_hosts() -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[]);
@@ -66,15 +69,25 @@ fn hosts_do_not_answer(hosts: [u32; 2]) -> Option<&'static str> {
     cluster.broken_within(10)
 }
 
-fn downtime_is_reported((why, action): Cause, seconds: Option<u64>) -> Option<&'static str> {
+fn downtime_is_reported(mishap: Mishap, seconds: Option<u64>) -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[("checks", "web")]);
-    match action {
-        Some(action) => cluster.act(action),
-        None => cluster.inject(Fault::PowerOff(Target::One(HostId(0)))),
-    }
-    assert_eq!(cluster.broken_within(if action.is_some() { 3 } else { 2 }), None);
+    let obstacle = match mishap {
+        Mishap::PowerLoss => {
+            cluster.inject(Fault::PowerOff(Target::One(HostId(0))));
+            assert_eq!(cluster.broken_within(2), None);
+            Obstacle::Lost { heard: None }
+        }
+        Mishap::FailedCheck => {
+            cluster.act("check-fail n0 web");
+            assert_eq!(cluster.broken_within(3), None);
+            let fault = ServiceFault::CheckDown { check: "web".into(), serves_last: false, failure: None };
+            Obstacle::Unhealthy { check: Some(fault) }
+        }
+    };
+
     let to = cluster.0.world.public_holders(usual_vip4(0)).next().unwrap();
     if let Some(seconds) = seconds {
+        let why = Reason::Ineligible(node(0), obstacle).into();
         cluster.forge(HostId(1), moved(Some(0), Some(to.0), why, Duration::from_secs(seconds)));
     }
     cluster.broken_within(3)
@@ -82,19 +95,42 @@ fn downtime_is_reported((why, action): Cause, seconds: Option<u64>) -> Option<&'
 
 fn move_is_invented(from: Option<u32>, to: Option<u32>) -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[]);
-    cluster.forge(HostId(1), moved(from, to, "", Duration::ZERO));
+    cluster.forge(HostId(1), moved(from, to, Cause::default(), Duration::ZERO));
     cluster.broken_within(1)
 }
 
+fn node(number: u32) -> CauseNode {
+    CauseNode::Host { address: [10, 0, 0, number as u8 + 1].into(), name: None }
+}
+
 /// A report about the first address.
-fn moved(from: Option<u32>, to: Option<u32>, why: &str, unserved: Duration) -> Notice {
-    let [from_address, to_address] =
-        [from, to].map(|node| node.map(|node| [10, 0, 0, node as u8 + 1].into()));
-    let (addresses, why, text) = (vec![usual_vip4(0)], why.into(), String::new());
-    Notice::Moved { addresses, from, to, from_address, to_address, unserved, why, text }
+pub(super) fn moved(from: Option<u32>, to: Option<u32>, why: Cause, unserved: Duration) -> Notice {
+    let line = MoveLine {
+        addresses: vec![usual_vip4(0)],
+        from: from.map(node),
+        to: to.map(node),
+        why: why.clone(),
+        event: MoveEvent::Moved,
+        unserved,
+        downtime: Downtime::Measured,
+        has_left: false,
+    };
+    Notice::Moved {
+        addresses: line.addresses.clone(),
+        from,
+        to,
+        from_address: line.from.as_ref().and_then(CauseNode::address),
+        to_address: line.to.as_ref().and_then(CauseNode::address),
+        unserved,
+        why,
+        line: Box::new(line),
+    }
 }
 
 #[test]
 fn the_downtime_that_daemons_report_is_accepted() {
-    assert_eq!([LOSS, FAILED_CHECK].map(|cause| downtime_is_reported(cause, None)), [None; 2]);
+    assert_eq!(
+        [Mishap::PowerLoss, Mishap::FailedCheck].map(|mishap| downtime_is_reported(mishap, None)),
+        [None; 2]
+    );
 }

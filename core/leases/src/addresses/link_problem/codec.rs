@@ -1,10 +1,12 @@
-//! Verdicts on the wire, and in the public fields named `problem`.
+//! Problems of links on the wire, and in the public fields named `problem`.
 //!
-//! **These strings are frozen.** Released nodes recognise a peer's verdict by them.
+//! **These strings are frozen.** Released nodes recognise a peer's verdict by them. They are not the words that people see.
 
 use alloc::string::String;
 
 use super::{Family, LinkProblem, Verdict};
+
+const NO_LINK: &str = "has no link";
 
 impl Verdict {
     const fn encode(self) -> &'static str {
@@ -21,25 +23,38 @@ impl Verdict {
         }
     }
 
-    pub(crate) fn decode(text: &str) -> Option<Self> {
+    fn decode(text: &str) -> Option<Self> {
         let probed = [Self::CutOff, Self::Unanswered, Self::LostRoute, Self::LostIpv4Route];
         let lost = [None, Some(Family::V4), Some(Family::V6)].map(Self::LostAddress);
         probed.into_iter().chain(lost).find(|verdict| verdict.encode() == text)
     }
 }
 
+impl LinkProblem {
+    /// Its code on the wire.
+    #[must_use]
+    pub fn encode(&self) -> &str {
+        match self {
+            Self::Known(verdict) => verdict.encode(),
+            Self::NoLink => NO_LINK,
+            Self::Other(text) => text,
+        }
+    }
+}
+
 impl From<String> for LinkProblem {
-    fn from(text: String) -> Self {
-        Verdict::decode(&text).map_or(Self::Other(text), Self::Known)
+    fn from(code: String) -> Self {
+        match Verdict::decode(&code) {
+            Some(verdict) => Self::Known(verdict),
+            None if code == NO_LINK => Self::NoLink,
+            None => Self::Other(code),
+        }
     }
 }
 
 impl From<LinkProblem> for String {
     fn from(problem: LinkProblem) -> Self {
-        match problem {
-            LinkProblem::Known(verdict) => verdict.encode().into(),
-            LinkProblem::Other(text) => text,
-        }
+        problem.encode().into()
     }
 }
 

@@ -9,17 +9,23 @@ use core::net::IpAddr;
     derive(serde::Serialize, serde::Deserialize),
     serde(from = "bool", into = "bool")
 )]
-pub(crate) enum Family {
+pub enum Family {
+    /// IPv4.
     V4,
+    /// IPv6.
     V6,
 }
 
 impl Family {
-    pub(crate) fn of(address: IpAddr) -> Self {
+    /// The family of an address.
+    #[must_use]
+    pub fn of(address: IpAddr) -> Self {
         address.is_ipv6().into()
     }
 
-    pub(crate) const fn other(self) -> Self {
+    /// The other of the two.
+    #[must_use]
+    pub const fn other(self) -> Self {
         match self {
             Self::V4 => Self::V6,
             Self::V6 => Self::V4,

@@ -1,0 +1,18 @@
+//! Serialises values as sentences, in the fields of JSON that were released as such. They are worded for an operator.
+
+use serde::{Serialize as _, Serializer};
+
+use crate::{Cause, MoveLine, Reader};
+
+pub(super) fn cause<S: Serializer>(cause: &Cause, to: S) -> Result<S::Ok, S::Error> {
+    cause.describe(Reader::OPERATOR).serialize(to)
+}
+
+#[expect(clippy::ref_option, reason = "serde passes a reference to the field")]
+pub(super) fn optional_cause<S: Serializer>(cause: &Option<Cause>, to: S) -> Result<S::Ok, S::Error> {
+    cause.as_ref().map(|cause| cause.describe(Reader::OPERATOR)).serialize(to)
+}
+
+pub(super) fn move_line<S: Serializer>(line: &MoveLine, to: S) -> Result<S::Ok, S::Error> {
+    line.describe(Reader::OPERATOR).serialize(to)
+}
