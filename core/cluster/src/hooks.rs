@@ -30,7 +30,6 @@ use self::checks::ReportedChecks;
 use self::jobs::{address_variables, environment, job};
 use self::promotions::{HookRole, PromotingHook, Promotions};
 use self::states::States;
-use crate::addresses::Addresses;
 use crate::addresses::local::LocalAddresses;
 use crate::addresses::serials::Serial;
 use crate::api::config::{Config, HookConfig};
@@ -127,17 +126,11 @@ impl Hooks {
     }
 
     /// Queues the next `check-down` or `check-up`. One at a time keeps a hundred failing checks from crowding out other hooks.
-    pub(super) fn follow_checks(
-        &mut self,
-        cx: &mut Context<'_>,
-        config: &HookConfig,
-        health: &HealthChecks,
-        addresses: &Addresses,
-    ) {
+    pub(super) fn follow_checks(&mut self, cx: &mut Context<'_>, config: &HookConfig, health: &HealthChecks) {
         if config.check_down.is_none() && config.check_up.is_none() {
             self.checks = ReportedChecks::default();
         } else if self.node.is_empty()
-            && let Some((name, check, reason)) = self.checks.next(health, addresses)
+            && let Some((name, check, reason)) = self.checks.next(health)
             && let Some(command) = if name == checks::UP { &config.check_up } else { &config.check_down }
         {
             self.queue(

@@ -13,11 +13,17 @@ use crate::transport::wire::{Command, Frames, Message};
 
 /// What one node sends to another; none if the bytes are damaged, or of another protocol.
 pub fn describe(bytes: &[u8]) -> Option<String> {
-    lease(bytes).or_else(|| beacon(bytes)).or_else(|| stream(bytes))
+    describe_named(bytes, &|_| None)
 }
 
-fn lease(bytes: &[u8]) -> Option<String> {
-    datagram::open(bytes).map(|(envelope, ..)| text::describe(&envelope.message))
+/// The same with the names of nodes instead of their numbers.
+#[must_use]
+pub fn describe_named(bytes: &[u8], names: text::Names<'_>) -> Option<String> {
+    lease(bytes, names).or_else(|| beacon(bytes)).or_else(|| stream(bytes, names))
+}
+
+fn lease(bytes: &[u8], names: text::Names<'_>) -> Option<String> {
+    datagram::open(bytes).map(|(envelope, ..)| text::describe_named(&envelope.message, names))
 }
 
 fn beacon(bytes: &[u8]) -> Option<String> {
@@ -42,15 +48,15 @@ fn beacon(bytes: &[u8]) -> Option<String> {
     Some(text)
 }
 
-fn stream(mut bytes: &[u8]) -> Option<String> {
+fn stream(mut bytes: &[u8], names: text::Names<'_>) -> Option<String> {
     let (mut buffer, mut texts) = (FrameBuffer::<Frames>::new(), Vec::new());
     while let Ok(Some(frame)) = buffer.next_frame(&mut bytes) {
-        texts.push(message(&frame, false).unwrap_or_else(|| "unknown message".into()));
+        texts.push(message(&frame, false, names).unwrap_or_else(|| "unknown message".into()));
     }
     (!texts.is_empty()).then(|| texts.join("; "))
 }
 
-fn message(frame: &[u8], is_copy: bool) -> Option<String> {
+fn message(frame: &[u8], is_copy: bool, names: text::Names<'_>) -> Option<String> {
     Some(match Message::decode(frame).ok()?? {
         Message::Details { details } => {
             let failing = details.checks.iter().filter(|check| check.up == Some(false));
@@ -58,7 +64,7 @@ fn message(frame: &[u8], is_copy: bool) -> Option<String> {
                 format!("{text}, check {} fails", check.name)
             })
         }
-        Message::Lease { datagram, .. } => format!("{} (by TCP)", lease(&datagram)?),
+        Message::Lease { datagram, .. } => format!("{} (by TCP)", lease(&datagram, names)?),
         Message::Command { command, .. } => match command {
             Command::Drain { persists: false, .. } => "drain".into(),
             Command::Drain { persists: true, .. } | Command::DrainPersistently => "drain persistently".into(),
@@ -94,6 +100,6 @@ fn message(frame: &[u8], is_copy: bool) -> Option<String> {
         Message::Relay { bytes } => format!("relay {} bytes", bytes.len()),
         // No node nests copies, and a peer's bytes must not choose the depth of a recursion.
         Message::Copy { .. } if is_copy => return None,
-        Message::Copy { frame, .. } => message(&frame, true)?,
+        Message::Copy { frame, .. } => message(&frame, true, names)?,
     })
 }

@@ -119,9 +119,9 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
         None => format!("until {}", instance::command(format_args!("undrain {short}"))),
     };
     let restarts = if persists { ", also across restarts" } else { "" };
-    table::say(format_args!("Node {name} is drained {until}{restarts}."));
+    table::sentence(format_args!("Node {name} is drained {until}{restarts}."));
     for address in other_unserved(&now) {
-        table::say(format_args!("{address} is NOT SERVED: see {}", instance::command("status")));
+        table::sentence(format_args!("{address} is NOT SERVED: see {}", instance::command("status")));
     }
     print_holders(&now, &moved);
     if let Some(why) = not_stored {
@@ -176,6 +176,11 @@ fn begin(
             if is_drained(&now) { Ok(Some(failure.what)) } else { Err(failure) }
         }
     }
+}
+
+/// Whether the daemon that has answered is drained.
+pub(super) fn is_own_node_drained(status: &Status) -> bool {
+    status.node(status.this_node).is_some_and(|node| node.drained().is_some())
 }
 
 /// Whether a node is drained for as long as a request that was sent at `start` has asked.
@@ -236,7 +241,7 @@ fn undo(client: &mut Client, failed: &Status, node: &NodeStatus, moved: &[IpAddr
     } else {
         let lost =
             summarise(failed.unavailable().filter(|address| moved.contains(address))).unwrap_or_default();
-        table::say(format_args!(
+        table::sentence(format_args!(
             "Node {name} is not drained: the drain was undone, because the service of {lost} has failed on every other node."
         ));
         let is_cause = |one: &&Warning| {
@@ -259,11 +264,14 @@ fn print_holders(now: &Status, addresses: &[IpAddr]) {
     for address in addresses {
         if let Some(to) = now.holder(*address) {
             let reservation = services::reservation(now, *address);
-            table::say(format_args!("{address} is served by node {}{reservation}", nodes::name(now, to)));
+            table::sentence(format_args!(
+                "{address} is served by node {}{reservation}",
+                nodes::name(now, to)
+            ));
         } else {
             let claim = now.address(*address).and_then(|one| super::claims::note(now, one));
             let why = claim.as_deref().unwrap_or("no other node can serve it");
-            table::say(format_args!("{address} is NOT SERVED: {why}"));
+            table::sentence(format_args!("{address} is NOT SERVED: {why}"));
         }
     }
     nodes::print_risks(now);
@@ -314,10 +322,10 @@ pub(crate) fn undrain(client: &mut Client, named: Option<&str>, as_json: bool) -
             }),
         ));
     } else if node.witness {
-        table::say(format_args!("Node {name} is not drained. It is a witness, and serves no address."));
+        table::sentence(format_args!("Node {name} is not drained. It is a witness, and serves no address."));
     } else {
         let served = summarise(serves.iter().copied()).unwrap_or_else(|| "no address at present".into());
-        table::say(match problems.is_empty() {
+        table::sentence(match problems.is_empty() {
             true => format!("Node {name} is eligible again; it serves {served}."),
             false => format!(
                 "Node {name} is no longer drained, but it is still ineligible: {}.",

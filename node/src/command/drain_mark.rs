@@ -34,7 +34,7 @@ pub(super) fn store(seconds: Option<u32>, as_json: bool) -> Outcome {
     } else {
         let limit =
             seconds.map(|seconds| format!("for {} from now or ", rounded_up(seconds))).unwrap_or_default();
-        table::say(format_args!(
+        table::sentence(format_args!(
             "No daemon runs here. It will start drained, {limit}until {}.",
             instance::command("undrain")
         ));
@@ -48,7 +48,7 @@ pub(super) fn remove(as_json: bool) -> Outcome {
     if as_json {
         table::print_json(json!({ "drained": false, "persists": false, "running": false }));
     } else {
-        table::say("No daemon runs here. It will no longer start drained.");
+        table::sentence("No daemon runs here. It will no longer start drained.");
     }
     Ok(WELL)
 }

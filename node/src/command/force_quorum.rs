@@ -1,7 +1,6 @@
 //! `standin force-quorum`: serves from the surviving nodes after a majority was lost.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write as _};
 use std::time::Duration;
 
 use serde_json::json;
@@ -75,20 +74,19 @@ fn explain(status: &Status) {
     let (up, lost): (Vec<_>, Vec<_>) =
         status.nodes.iter().partition(|node| node.up || surviving.contains_key(&node.address));
     surviving.extend(up.iter().map(|node| (node.address, node.name().to_string())));
-    let _ = writeln!(
-        io::stderr(),
+    table::indented_aside(&format!(
         "This makes the surviving nodes serve the addresses without a majority.\n\
          \n  surviving: {}\n  lost:      {}\n\n\
-         Risk of split brain: if lost hosts run, now or later, form a majority and cannot reach the\n\
+         Risk of split brain: if lost hosts run, now or later, form a majority and cannot reach the \
          survivors, they serve the same addresses. Make sure that they are down.\n\
-         A lost host that can reach a survivor when it returns rejoins safely by itself.\n",
+         A lost host that can reach a survivor when it returns rejoins safely by itself.\n\n",
         joined(surviving.values(), ", "),
         if lost.is_empty() {
             "none that this host knows".into()
         } else {
             joined(lost.iter().map(|node| node.name()), ", ")
         },
-    );
+    ));
 }
 
 fn report(status: &Status, was_forced: bool, as_json: bool) {
@@ -105,24 +103,31 @@ fn report(status: &Status, was_forced: bool, as_json: bool) {
         }));
     }
     let done = if was_forced { "The quorum was forced already" } else { "The quorum is forced" };
-    table::say(format_args!("{done}. Voting nodes: {}.", joined(voters().map(NodeStatus::name), ", ")));
+    table::sentence(format_args!("{done}. Voting nodes: {}.", joined(voters().map(NodeStatus::name), ", ")));
     for one in &status.addresses {
         match one.node {
             Some(node) => {
-                table::say(format_args!("{} is served by node {}", one.address, nodes::name(status, node)));
+                table::sentence(format_args!(
+                    "{} is served by node {}",
+                    one.address,
+                    nodes::name(status, node)
+                ));
             }
-            None => {
-                table::say(format_args!("{} is NOT SERVED: see {}", one.address, instance::command("status")))
-            }
+            None => table::sentence(format_args!(
+                "{} is NOT SERVED: see {}",
+                one.address,
+                instance::command("status")
+            )),
         }
     }
     if let Some(warning) = forced_quorum(status) {
-        table::say(format_args!("Note: {}.", warning.describe(instance::operator())));
+        table::sentence(format_args!("Note: {}.", warning.describe(instance::operator())));
     }
     if !is_stored {
-        table::say(
-            "Warning: the node list in /var/lib/standin cannot be written. Free space there: until then lost hosts do not get \
+        table::sentence(format_args!(
+            "Warning: the node list in {} cannot be written. Free space there: until then lost hosts do not get \
              their votes back, and after a restart this command may be needed again.",
-        );
+            instance::state_directory().display()
+        ));
     }
 }

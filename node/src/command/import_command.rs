@@ -61,7 +61,7 @@ pub(crate) fn import(
     let mut text = if written.len() > 1 { format!("Wrote {}.\n", written.join(", ")) } else { String::new() };
     text += &import::report(&notes);
     text.extend(keepalived_hosts.map(|hosts| verdict(&notes, to_do, hosts)));
-    let _ = io::stderr().write_all(text.as_bytes());
+    table::indented_aside(&text);
     Ok(WELL)
 }
 

@@ -18,7 +18,7 @@ use standin_recording::{printable, utc};
 use super::failure::{Failure, Outcome, WELL};
 use super::incident_sources::{Source, ask_all, sources};
 use super::incident_words::{Marked, Names, describe};
-use super::table::{print, print_json, say};
+use super::table::{print, print_json, sentence};
 use crate::config::words::joined;
 use crate::os::instance;
 use crate::recorder::relay::unix_now;
@@ -119,12 +119,12 @@ impl Survey {
             return print_json(json!({ "incidents": incidents, "missing": missing_json(&notes) }));
         }
         if self.incidents.is_empty() {
-            say("No incident has been recorded.");
+            sentence("No incident has been recorded.");
         } else {
             let row = |one: &Incident| [one.id(), utc(one.first)[..19].to_owned(), one.description.clone()];
             print(["ID", "TIME (UTC)", "WHAT HAPPENED"], self.incidents.iter().map(row));
         }
-        notes.iter().for_each(|(source, why)| say(format_args!("Note on {}: {why}.", source.name)));
+        notes.iter().for_each(|(source, why)| sentence(format_args!("Note on {}: {why}.", source.name)));
     }
 
     fn save(&self, id: Option<&str>, last: Option<i64>, output: &Path, as_json: bool) -> Outcome<()> {
@@ -178,12 +178,14 @@ impl Survey {
             || "the most recent time".to_owned(),
             |one| format!("incident {} ({})", one.id(), one.description),
         );
-        say(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
-        say(format_args!(
+        sentence(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
+        sentence(format_args!(
             "It has the recordings of {}.",
             joined(saved.iter().map(|source| &source.name), ", ")
         ));
-        missing.iter().for_each(|(source, why)| say(format_args!("No recording of {}: {why}.", source.name)));
+        missing
+            .iter()
+            .for_each(|(source, why)| sentence(format_args!("No recording of {}: {why}.", source.name)));
         Ok(())
     }
 

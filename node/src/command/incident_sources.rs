@@ -13,6 +13,7 @@ use standin_recording::printable;
 
 use super::client::Client;
 use super::failure::{Failure, Outcome};
+use super::table;
 use crate::recorder::archive::Archive;
 use crate::recorder::relay::{SOCKET, unix_now};
 
@@ -57,10 +58,7 @@ pub(super) fn sources(socket: Option<&Path>) -> Outcome<Vec<Source>> {
             {
                 return Err(failure);
             }
-            let _ = writeln!(
-                io::stderr(),
-                "standin: no daemon answers on this host, so other nodes cannot be asked"
-            );
+            table::error("no daemon answers on this host, so other nodes cannot be asked");
             return Ok(vec![Source { node: None, name: "this host".into(), way: Way::Files }]);
         }
     };

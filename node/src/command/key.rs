@@ -22,17 +22,17 @@ pub(crate) fn make(file: Option<&Path>, existing: Existing, as_json: bool) -> Ou
     }
     match existing {
         Existing::None | Existing::Replaced if file.is_none() && instance::name().is_some() => {
-            table::say(format_args!(
+            table::sentence(format_args!(
                 "{shown} has a new key. Copy it to {0} on the other nodes, readable only by root. On all, standin.toml must have \
                  `key-file = \"{0}\"`.",
                 key_file::PATH
             ));
         }
-        Existing::None | Existing::Replaced => table::say(format_args!(
+        Existing::None | Existing::Replaced => table::sentence(format_args!(
             "{shown} has a new key. Copy this file to the other nodes, readable only by root. standin.toml must have \
              `key-file = \"{shown}\"`."
         )),
-        Existing::Kept => table::say(format_args!(
+        Existing::Kept => table::sentence(format_args!(
             "{shown} has a new key, and the old one below it. Copy this file to the other nodes and run {reload} on \
              each. Once {status} no longer reports a node without it, remove the old line in the same way.",
             reload = Suggested::elsewhere("reload"),

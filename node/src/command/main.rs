@@ -82,7 +82,7 @@ enum Command {
     #[command(after_help = examples::STATUS)]
     Status {
         /// Print one line and exit like a Nagios plugin: 0 healthy, 1 degraded or at risk, 2 an address is not
-        /// served, 3 unknown (no daemon, or only other nodes have a quorum)
+        /// available or is on two devices, 3 unknown (no daemon, or only other nodes have a quorum)
         #[arg(long, conflicts_with = "json")]
         nagios: bool,
         /// Also show all addresses and checks, the quorum, beacons and the fence
@@ -158,10 +158,10 @@ enum Command {
     Replay(replay::Replay),
     /// Make the daemon on this host reload its configuration file
     ///
-    /// New and changed checks run once first. It refuses if one would leave an address unserved.
+    /// New and changed checks run once first. It refuses if one would leave an address unserved, or if another machine has a new address.
     #[command(after_help = examples::RELOAD)]
     Reload {
-        /// Reload even if a failing check leaves an address unserved
+        /// Reload even if a failing check leaves an address unserved, or another machine has a new address
         #[arg(long)]
         force: bool,
     },

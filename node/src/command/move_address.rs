@@ -53,7 +53,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         let object = json!({ "address": address, "from": from, "to": to });
         table::print_json(nodes::with_names(&before, &["from", "to"], object));
     } else {
-        table::say(format_args!("{address} is served by node {name}."));
+        table::sentence(format_args!("{address} is served by node {name}."));
         nodes::print_risks(after.as_ref().unwrap_or(&before));
     }
     Ok(WELL)

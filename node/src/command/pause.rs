@@ -20,7 +20,7 @@ pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, as_json: bool) ->
             || format!("until {}", instance::command("resume")),
             |all| format!("for {}", rounded_up(all)),
         );
-        table::say(format_args!(
+        table::sentence(format_args!(
             "The cluster is paused {until}: checks and failback move no addresses. A lost host still fails over."
         ));
     }
@@ -34,16 +34,16 @@ pub(crate) fn resume(client: &mut Client, as_json: bool) -> Outcome {
     if as_json {
         table::print_json(json!({ "paused": false, "was_paused": is_paused(&before) }));
     } else if is_paused(&before) {
-        table::say("The pause is over: checks and failback move addresses again.");
+        table::sentence("The pause is over: checks and failback move addresses again.");
         for node in before.nodes.iter().filter(|node| node.healthy == Some(false)) {
-            table::say(format_args!(
+            table::sentence(format_args!(
                 "Node {} is {}.",
                 node.name(),
                 nodes::state(&before, node, instance::operator())
             ));
         }
     } else {
-        table::say("The cluster was not paused.");
+        table::sentence("The cluster was not paused.");
     }
     Ok(WELL)
 }

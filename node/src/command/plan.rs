@@ -10,7 +10,7 @@ use standin_cluster::{
 };
 
 use super::failure::{Failure, Outcome, WELL};
-use super::preflight::{self, health};
+use super::preflight::{self, health, other_holders};
 use super::{nodes, services, table};
 use crate::config::host::Host;
 use crate::config::{self, sources};
@@ -63,6 +63,8 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     };
     let mut warnings = preflight::address_warnings(path, &file, status);
     warnings.extend(unsafe_files);
+    let gateways = other_holders::refusals(&preflight::occupied_new_addresses(&file, status, false));
+    warnings.extend(gateways.iter().map(|why| format!("for `apply` and `reload`, {why}")));
     warnings.extend(sources::ignored_file_warnings(path));
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
     let mut with_results = status.clone();
@@ -129,38 +131,43 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
         table::print_json(object);
         return Ok(WELL);
     }
-    warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
-    checks.iter().filter(|check| !check.is_warning).for_each(table::say);
+    warnings.iter().for_each(|warning| table::sentence(format_args!("warning: {warning}")));
+    checks.iter().filter(|check| !check.is_warning).for_each(table::sentence);
     if !checks.is_empty() {
-        table::say(
+        table::sentence(
             "Where a check was not run, as on the other nodes, its last result counts; a new one counts as up.",
         );
     }
     added.iter().for_each(|node| {
-        table::say(format_args!("Node {} is new: it gets no address until its daemon runs.", describe(node)));
+        table::sentence(format_args!(
+            "Node {} is new: it gets no address until its daemon runs.",
+            describe(node)
+        ));
     });
-    removed.iter().for_each(|node| table::say(format_args!("Node {} leaves the cluster.", describe(node))));
+    removed
+        .iter()
+        .for_each(|node| table::sentence(format_args!("Node {} leaves the cluster.", describe(node))));
     for node in running.iter().filter(|node| config.nodes.contains(node)) {
         match file.names.get(node) {
             name if name == name_now(node).as_ref() => {}
-            Some(name) => table::say(format_args!("Node {node} gets the name {name}.")),
-            None => table::say(format_args!("Node {} loses its name.", describe(node))),
+            Some(name) => table::sentence(format_args!("Node {node} gets the name {name}.")),
+            None => table::sentence(format_args!("Node {} loses its name.", describe(node))),
         }
     }
     if let Some(active) = status.config_file.as_deref().map(|active| sources::directory(Path::new(active)))
         && file.fragments.is_empty()
         && sources::fragments(&active).is_ok_and(|all| !all.is_empty())
     {
-        table::say(format_args!("Note: {} is not beside this file, and is left out.", active.display()));
+        table::sentence(format_args!("Note: {} is not beside this file, and is left out.", active.display()));
     }
     if let Some(what) = &restart {
         table::paragraph(&format!("Note: {what}."));
     }
     for (node, unit) in &stopping {
-        table::say(format_args!("Unit {unit} would stop on node {}.", nodes::name(status, *node)));
+        table::sentence(format_args!("Unit {unit} would stop on node {}.", nodes::name(status, *node)));
     }
     if moves.is_empty() {
-        table::say("No address would move.");
+        table::sentence("No address would move.");
         return Ok(WELL);
     }
     let name = |holders: &Holders, address: &IpAddr, missing: &str| match holders.get(address) {

@@ -4,12 +4,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
-use standin_cluster::{CheckStatus, Config, Request, Response, Status};
+use standin_cluster::{CheckStatus, Config, Problem, Request, Response, Status, Warning};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
+use super::preflight::other_holders::{self, Owner};
 use super::read_timeout::read_config;
-use super::{nodes, services, table};
+use super::{drain, nodes, services, table};
+use crate::config::ClusterFile;
 use crate::config::host::Host;
 use crate::os::instance;
 use crate::report::node_lists;
@@ -28,9 +30,15 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload, so use `sudo`"));
     }
-    let request = if force { Request::ForceReload } else { Request::Reload };
-    let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {
-        return Err(Failure::refused("the daemon does not report the result of the reload"));
+    let refusals = if force { Vec::new() } else { address_refusals(client, &file, &before)? };
+    let (errors, needs_restart) = if refusals.is_empty() {
+        let request = if force { Request::ForceReload } else { Request::Reload };
+        let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {
+            return Err(Failure::refused("the daemon does not report the result of the reload"));
+        };
+        (errors, needs_restart)
+    } else {
+        (refusals, Vec::new())
     };
     let leaves = Host::read().is_ok_and(|host| file.role_of(&host).node.is_none());
     let is_committed = |status: &Status| nodes::are_exactly(status, &file.nodes);
@@ -61,12 +69,12 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         }
         table::print_json(object);
     } else if errors.is_empty() {
-        table::say(format_args!("The daemon now uses {path}."));
-        address_warnings.iter().for_each(|warning| table::say(format_args!("warning: {warning}")));
+        table::sentence(format_args!("The daemon now uses {path}."));
+        address_warnings.iter().for_each(|warning| table::sentence(format_args!("warning: {warning}")));
         needs_restart.iter().for_each(|change| table::paragraph(&format!("Note: {change}.")));
         failing.iter().for_each(|check| table::paragraph(&warning(check)));
         for unit in &stopping {
-            table::say(format_args!(
+            table::sentence(format_args!(
                 "Unit {unit} stops on this host: no address here has it in `units` any more."
             ));
         }
@@ -81,22 +89,44 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
             ));
         }
         if leaves {
-            table::say(
+            table::sentence(
                 "This host is not in its `nodes`: it hands its addresses over and leaves the cluster.",
             );
         } else if quorum_lost {
             if !committed {
-                table::say("Its `nodes` cannot take effect without a quorum.");
+                table::sentence("Its `nodes` cannot take effect without a quorum.");
             }
             node_lists::advice(&status).iter().for_each(|advice| table::paragraph(advice));
         } else if !committed && pending_renumbering(&status).is_none() {
-            table::say("Its `nodes` take effect once all running nodes have reloaded the same list.");
+            table::sentence("Its `nodes` take effect once all running nodes have reloaded the same list.");
         }
     } else {
-        errors.iter().for_each(table::say);
-        table::say("The reload failed; the daemon keeps its previous configuration.");
+        errors.iter().for_each(table::sentence_or_quotation);
+        table::sentence("The reload failed; the daemon keeps its previous configuration.");
     }
     Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
+}
+
+/// Why the file's new addresses must not be served. A drained host takes none, and so may prepare a switch-over.
+fn address_refusals(client: &mut Client, file: &ClusterFile, before: &Status) -> Outcome<Vec<String>> {
+    if drain::is_own_node_drained(before) {
+        return Ok(Vec::new());
+    }
+
+    // The machine that answers may be a node that was reloaded first, even during the search.
+    let mut occupied = super::preflight::occupied_new_addresses(file, before, all_have_same_file(before));
+    if !occupied.is_empty() && !all_have_same_file(&client.status()?) {
+        occupied.retain(|one| one.owner == Owner::Gateway);
+    }
+    Ok(other_holders::refusals(&occupied))
+}
+
+/// Whether all nodes are known to run with the file that this one runs with.
+fn all_have_same_file(status: &Status) -> bool {
+    let is_doubt =
+        |warning: &Warning| matches!(warning, Warning::ConfigDiffers { .. } | Warning::Disconnected { .. });
+    status.nodes.iter().all(|node| node.up && !node.problems.contains(&Problem::NoAnswer))
+        && !status.warnings.iter().any(is_doubt)
 }
 
 /// The interfaces of this host that have lost an own address.

@@ -2,7 +2,6 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -13,7 +12,7 @@ use standin_cluster::{
 
 use super::client::Client;
 use super::failure::Outcome;
-use super::nodes;
+use super::{nodes, table};
 use crate::config::words::joined;
 
 /// The longest `stop-timeout`.
@@ -142,13 +141,12 @@ impl Proofs {
         if self.0.get(&one.address).is_none_or(|(known, _)| *known != node) {
             // A range of addresses shares one service.
             if self.0.values().all(|(known, _)| *known != node) {
-                let _ = writeln!(
-                    io::stderr(),
-                    "standin: waiting {} s to see that the service of {} keeps running on node {}",
+                table::error(&format!(
+                    "waiting {} s to see that the service of {} keeps running on node {}",
                     PROOF.as_secs(),
                     one.address,
                     nodes::name(status, node)
-                );
+                ));
             }
             self.0.insert(one.address, (node, Instant::now()));
         }
@@ -190,7 +188,7 @@ pub(super) fn await_available(
         if start.elapsed() >= IDLE_MAX && !has_told.replace(true) {
             for (address, outage) in all().filter_map(|one| Some((one.address, one.service_outage.as_ref()?)))
             {
-                let _ = writeln!(io::stderr(), "standin: still waiting for {address}: {}", outage.why);
+                table::error(&format!("still waiting for {address}: {}", outage.why));
             }
         }
         match progress {

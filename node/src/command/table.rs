@@ -95,22 +95,47 @@ pub(super) fn labelled(label: &str, colour: Colour, text: impl Display) {
     write_lines(&lines);
 }
 
-/// A sentence that is wrapped on a terminal, and stays one line in a pipe.
+/// A sentence that is wrapped on a terminal, and stays one line in a pipe. Indented lines after its first are never wrapped.
 pub(super) fn sentence(text: impl Display) {
-    if terminal::is_terminal() { item(text) } else { say(text) }
+    if !terminal::is_terminal() {
+        return say(text);
+    }
+
+    for (index, line) in text.to_string().split('\n').enumerate() {
+        if index > 0 && is_verbatim(line) { say(wrap::printable(line)) } else { item(line) }
+    }
 }
 
-/// An error. A terminal gets wrapped lines, apart from indented ones, which are commands to copy or quotations of a file.
+/// A line of the errors about a file: a [`sentence`], unless it is indented.
+pub(super) fn sentence_or_quotation(line: impl Display) {
+    let line = line.to_string();
+    if is_verbatim(&line) { say(line) } else { sentence(line) }
+}
+
+/// An indented line is a command to copy, or quotes a file.
+fn is_verbatim(line: &str) -> bool {
+    line.starts_with(' ')
+}
+
+/// An [`aside`] that begins with the program's name.
 pub(super) fn error(text: &str) {
-    let text = format!("standin: {text}");
-    let wrapped = |line: &str| match terminal::error_width().filter(|_| !line.starts_with(' ')) {
-        Some(columns) => wrap::within(line, columns, 2, Break::Word).join("\n"),
-        None => line.to_owned(),
-    };
-    let _ = writeln!(io::stderr(), "{}", Vec::from_iter(text.split('\n').map(wrapped)).join("\n"));
+    aside(&format!("standin: {text}"));
 }
 
-/// A line. Its reader may go away (`| head`), which is no error.
+/// Text for standard error. A terminal gets wrapped lines, apart from indented ones.
+pub(super) fn aside(text: &str) {
+    let fitted = |line: &str| if is_verbatim(line) { line.to_owned() } else { wrap::for_stderr(line) };
+    let _ = writeln!(io::stderr(), "{}", Vec::from_iter(text.split('\n').map(fitted)).join("\n"));
+}
+
+/// The same for text whose indented lines are sentences too.
+pub(super) fn indented_aside(text: &str) {
+    for line in text.lines() {
+        let _ = writeln!(io::stderr(), "{}", wrap::for_stderr(line));
+    }
+}
+
+/// A line that is never wrapped. Its reader may go away (`| head`), which is no error.
 pub(crate) fn say(line: impl Display) {
     write_lines(&[line.to_string()]);
 }

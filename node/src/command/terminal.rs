@@ -70,7 +70,7 @@ pub(super) fn confirm(question: &str, refused: &str) -> Outcome<()> {
     if super::table::has_lost_output() {
         return Err(Failure::refused(format!("{refused}: what is to be confirmed could not be shown")));
     }
-    let _ = write!(io::stderr(), "{question} [y/N] ");
+    let _ = write!(io::stderr(), "{} ", super::wrap::for_stderr(&format!("{question} [y/N]")));
     let mut answer = String::new();
     io::stdin().read_line(&mut answer).map_err(|error| Failure::refused(format!("{refused}: {error}")))?;
     match answer.trim().to_lowercase().as_str() {

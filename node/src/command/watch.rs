@@ -74,7 +74,7 @@ fn print(as_json: bool, Change(mut object, line): Change) {
         object["time"] = json!(time);
         table::print_json(object);
     } else {
-        table::say(format_args!("{}  {line}", table::moment(&time)));
+        table::sentence(format_args!("{}  {line}", table::moment(&time)));
     }
 }
 

@@ -26,6 +26,8 @@ const RECORDED_WITHIN: Duration = Duration::from_secs(3);
 struct Known {
     client: Outcome<Client>,
     cluster: Outcome<Status>,
+    /// The lines that follow the failure if no daemon answers.
+    details: String,
     file: PathBuf,
     records: BTreeMap<IpAddr, Vec<Record>>,
 }
@@ -43,7 +45,8 @@ pub(crate) fn why(address: Option<IpAddr>, socket: Option<&Path>, as_json: bool)
 impl Known {
     /// Waits briefly for the record of a move that has just happened.
     fn read(address: Option<IpAddr>, socket: Option<&Path>) -> Outcome<Self> {
-        let (mut client, start) = (Client::open(socket), Instant::now());
+        let mut details = String::new();
+        let (mut client, start) = (Client::open_briefly(socket, &mut details), Instant::now());
         let sockets = client.as_ref().map_or_else(|_| sockets(socket), |client| vec![client.socket.clone()]);
         let file = sockets.first().map(|socket| ctdb_moves::file_of(socket)).unwrap_or_default();
         loop {
@@ -67,7 +70,7 @@ impl Known {
                     })
             };
             if start.elapsed() >= RECORDED_WITHIN || !cluster.as_ref().is_ok_and(is_behind) {
-                return Ok(Self { client, cluster, file, records });
+                return Ok(Self { client, cluster, details, file, records });
             }
             sleep(Duration::from_millis(100));
         }
@@ -92,8 +95,7 @@ impl Known {
 
     fn print_missing_daemon(&self) {
         if let Err(failure) = &self.cluster {
-            // The other lines list the sockets that were tried.
-            let failure = failure.what.lines().next().unwrap_or_default();
+            let failure = &failure.what;
             table::sentence(format_args!("No daemon answers here ({failure}); showing the moves on disk."));
         }
     }
@@ -134,7 +136,9 @@ fn of_one(known: &mut Known, address: IpAddr, as_json: bool) -> Outcome {
 fn of_all(known: &mut Known, as_json: bool) -> Outcome {
     let addresses: Vec<_> = match &known.cluster {
         Ok(now) => now.addresses.iter().map(|one| one.address).collect(),
-        Err(failure) if known.records.is_empty() => return Err(Failure::no_daemon(&failure.what)),
+        Err(failure) if known.records.is_empty() => {
+            return Err(Failure::no_daemon(format_args!("{}{}", failure.what, known.details)));
+        }
         Err(_) => known.records.keys().copied().collect(),
     };
     let moves: Vec<_> = addresses.iter().map(|address| known.take_moves(*address)).collect();

@@ -26,6 +26,13 @@ pub(super) fn lines(text: &str, indent: usize, at: Break) -> Vec<String> {
     within(text, columns(), indent, at)
 }
 
+/// A line for standard error, wrapped if that is a terminal. Its further lines are indented by two more than its first.
+pub(super) fn for_stderr(line: &str) -> String {
+    let Some(columns) = terminal::error_width() else { return line.to_owned() };
+    let indent = line.len() - line.trim_start().len() + 2;
+    within(line, columns, indent, Break::Word).join("\n")
+}
+
 fn columns() -> usize {
     terminal::width().unwrap_or(PIPE_COLUMNS)
 }
@@ -143,7 +150,8 @@ fn width(text: &str) -> usize {
     display_width(&printable(text))
 }
 
-fn printable(text: &str) -> String {
+/// Text without what a terminal would interpret.
+pub(super) fn printable(text: &str) -> String {
     text.replace(char::is_control, " ")
 }
 

@@ -118,9 +118,20 @@ pub(crate) fn configured() -> Vec<String> {
     names
 }
 
+/// The name of the instance to which a configuration file belongs, if it is at the usual place.
+pub(crate) fn name_in(config_file: &Path) -> Option<&str> {
+    config_file.strip_prefix(INSTANCES).ok()?.parent()?.iter().next()?.to_str()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_usual_path_of_a_configuration_names_its_instance() {
+        assert_eq!(name_in(Instance::parse("web").unwrap().config_file()), Some("web"));
+        assert_eq!(name_in(Path::new(CONFIG)), None);
+    }
 
     #[test]
     fn a_name_cannot_leave_its_directory() {

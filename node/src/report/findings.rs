@@ -126,11 +126,7 @@ fn all<'a>(status: &'a Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Find
 fn of_nodes(status: &Status, reader: Reader<'_>) -> Vec<Finding<'static>> {
     let mut troubled: Vec<&NodeStatus> =
         status.nodes.iter().filter(|node| !node.problems.is_empty()).collect();
-    troubled.sort_by_cached_key(|node| {
-        let steps =
-            Vec::from_iter(next_steps::for_node(status, node).iter().map(|step| step.describe(reader)));
-        (node.is_in_maintenance(), nodes::short_state(status, node, reader), steps)
-    });
+    troubled.sort_by_key(|node| node.is_in_maintenance());
 
     let mut all: Vec<Finding<'_>> = Vec::new();
     for node in troubled {
@@ -146,7 +142,11 @@ fn of_nodes(status: &Status, reader: Reader<'_>) -> Vec<Finding<'static>> {
         match alike {
             Some(finding) => finding.nodes.push(node.name()),
             None => {
-                all.push(Finding { kind: Kind::Nodes { state, is_planned }, nodes: vec![node.name()], steps })
+                all.push(Finding {
+                    kind: Kind::Nodes { state, is_planned },
+                    nodes: vec![node.name()],
+                    steps,
+                });
             }
         }
     }

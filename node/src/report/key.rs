@@ -1,6 +1,6 @@
 //! What the status says about the cluster key.
 
-use standin_cluster::{Audience, NodeStatus, PeerKey, Reader, Status};
+use standin_cluster::{Audience, NodeStatus, PeerKey, Reader, Status, Suggested};
 
 use crate::config::words::joined;
 use crate::runtime::cluster_key::peers::Has;
@@ -49,7 +49,7 @@ pub(crate) fn advice(status: &Status, reader: Reader<'_>) -> Option<String> {
         format!(
             "Key: still missing on node {names}. Run {} here, or copy {file} there and run {}.",
             reader.command("apply"),
-            reader.command("reload")
+            Suggested::elsewhere("reload")
         )
     })
 }

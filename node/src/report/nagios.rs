@@ -2,7 +2,7 @@
 
 use standin_cluster::{Level, Reader, Status};
 
-use super::verdict::{activity, lacking};
+use super::verdict::{activity, duplicate, lacking};
 use super::{OnDisk, nodes, notes, risks, warnings};
 use crate::config::words::{counted, joined};
 
@@ -20,14 +20,13 @@ impl Code {
         match status.level() {
             Level::Healthy | Level::Starting => Self::Ok,
             Level::Maintenance | Level::Risk => Self::Warning,
-            Level::Outage if is_only_split(status) => Self::Warning,
             Level::Outage => Self::Critical,
             Level::Unknown => Self::Unknown,
         }
     }
 
     /// The word with which the plugin's line begins.
-    pub(crate) const fn word(self) -> &'static str {
+    const fn word(self) -> &'static str {
         match self {
             Self::Ok => "OK",
             Self::Warning => "WARNING",
@@ -37,12 +36,18 @@ impl Code {
     }
 }
 
-/// Whether split brain is all that makes the status an outage.
-fn is_only_split(status: &Status) -> bool {
-    status.is_split() && status.unserved().next().is_none() && status.without_service().next().is_none()
+/// The plugin's output. Nagios ends the message at a line break, and takes what follows a `|` for performance data.
+pub(crate) fn line(code: Code, text: &str) -> String {
+    let escaped = text.chars().map(|character| match character {
+        '|' => '¦',
+        '\u{2028}' | '\u{2029}' => ' ',
+        _ if character.is_control() => ' ',
+        _ => character,
+    });
+    format!("{}: {}", code.word(), String::from_iter(escaped))
 }
 
-/// What follows the [word](Code::word).
+/// The message for the [`line()`].
 pub(crate) fn text(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> String {
     let mut all = Vec::from_iter(headline(status));
     for node in status.nodes.iter().filter(|node| !node.problems.is_empty()) {
@@ -57,14 +62,14 @@ pub(crate) fn text(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Str
 fn headline(status: &Status) -> Option<String> {
     let served = counted(status.addresses.len(), "address is", "addresses are");
     let unserved = joined(status.unserved(), ", ");
+    let without_service = joined(status.without_service(), ", ");
 
     Some(match Code::of(status) {
         Code::Ok if status.unavailable().next().is_none() => format!("{served} served"),
         Code::Ok => format!("{served} served; a service is {}", activity(status)),
         Code::Warning => return None,
-        Code::Critical if unserved.is_empty() => {
-            format!("not available: {}", joined(status.without_service(), ", "))
-        }
+        Code::Critical if unserved.is_empty() && without_service.is_empty() => return duplicate(status),
+        Code::Critical if unserved.is_empty() => format!("not available: {without_service}"),
         Code::Critical if status.knows_holders() => format!("not served: {unserved}"),
         Code::Critical => format!("no {}, and no node is known to serve {unserved}", lacking(status)),
         Code::Unknown => format!("this node has no quorum, and cannot know who serves {unserved}"),
@@ -99,14 +104,17 @@ mod tests {
     }
 
     #[test]
-    fn split_brain_alone_is_a_warning() {
+    fn nothing_cuts_the_line() {
+        assert_eq!(line(Code::Warning, "503 |time=1s\r\nnext"), "WARNING: 503 ¦time=1s  next");
+    }
+
+    #[test]
+    fn split_brain_is_critical() {
         let address = [192, 0, 2, 10].into();
         let mut status = Status { majority: Some(true), ..Status::default() };
         status.addresses.push(AddressStatus { node: Some(0), ..AddressStatus::new(address) });
         status.warnings.push(Warning::SplitBrain { holder: [10, 0, 0, 2].into(), addresses: vec![address] });
-        assert_eq!(Code::of(&status), Code::Warning);
-
-        status.addresses.push(AddressStatus::new([192, 0, 2, 11].into()));
         assert_eq!(Code::of(&status), Code::Critical);
+        assert_eq!(headline(&status).unwrap(), "an address is on two hosts (split brain)");
     }
 }

@@ -14,9 +14,7 @@ pub(crate) fn sentences(status: &Status, reader: Reader<'_>) -> Vec<String> {
     let mut all: Vec<_> =
         status.risks().iter().filter_map(|risk| for_risk(status, risk)).map(sentence).collect();
 
-    let mut shared = shared_steps(status);
-    shared.sort_by_cached_key(|shared| shared.step.describe(reader));
-    for SharedStep { step, nodes } in shared {
+    for SharedStep { step, nodes } in shared_steps(status) {
         all.push(format!("Next step for {}: {}.", nodes::listed(&nodes), step.describe(reader)));
     }
 
@@ -30,6 +28,7 @@ struct SharedStep {
     nodes: Vec<NodeName>,
 }
 
+/// In the order of the first node that needs each.
 fn shared_steps(status: &Status) -> Vec<SharedStep> {
     let mut all: Vec<SharedStep> = Vec::new();
     if status.config_file.is_none() {
@@ -84,6 +83,10 @@ pub(crate) fn for_warning(status: &Status, warning: &Warning) -> Option<Step> {
 
 /// The step for a risk whose text has none.
 pub(super) fn for_risk(status: &Status, risk: &Risk) -> Option<Step> {
+    if let Risk::NoStandby { failing, .. } = risk {
+        let first = failing.first().filter(|first| first.may_be_role)?;
+        return Some(Step::DeclareRole { check: first.check.clone() });
+    }
     if let Risk::RouterSilent { node, .. } = risk {
         return Some(Step::CheckRouter { node: *node });
     }
@@ -154,6 +157,8 @@ fn for_lost(status: &Status, node: &NodeStatus) -> Option<Step> {
 
     if may_be_served_by_another(status) && !sends_beacons {
         Some(Step::StartAfterSwitchOver { port })
+    } else if node.back_without_daemon {
+        Some(Step::ExamineStart)
     } else if node.shut_down_unix_micros.is_some() {
         Some(Step::StartDaemon)
     } else if status.warnings.iter().any(has_remedy) {

@@ -11,6 +11,8 @@ const WAITS_TO_JOIN: &str = "This host waits to join a running cluster: it has n
     and the key. To found a new cluster, remove that option and reload.";
 const HOSTS_LOST: &str = "The quorum is lost. If the other hosts are down, for now or for good, run \
     `standin force-quorum` on one surviving host to serve the addresses without them.";
+const CUT_OFF: &str = "This host has no quorum, but beacons show that other hosts are running. Repair the \
+    network between the nodes, and run `standin status` on the others to see what they serve.";
 const REMEDY: &str = "make the files agree and reload them, stop Standin on hosts that `nodes` does not name, then \
     run `standin force-quorum` on one host.";
 
@@ -29,12 +31,18 @@ pub(crate) fn advice(status: &Status) -> Vec<String> {
         all.push(if status.waits_to_join || !status.missing_founders.is_empty() {
             format!("Only if the cluster has lost its quorum on every host: {REMEDY}")
         } else if status.node_lists.is_empty() {
-            HOSTS_LOST.into()
+            if is_cut_off(status) { CUT_OFF } else { HOSTS_LOST }.into()
         } else {
             format!("The quorum is lost. If no host that is out of reach still serves, {REMEDY}")
         });
     }
     all
+}
+
+/// Whether beacons pass to a node whose heartbeats are missing.
+fn is_cut_off(status: &Status) -> bool {
+    let mut reached = status.beacons.iter().flat_map(|link| &link.reaches);
+    reached.any(|number| status.node(*number).is_some_and(|node| !node.up))
 }
 
 /// Which nodes keep this host from founding a cluster.
@@ -168,7 +176,7 @@ pub(crate) fn are_of_two_clusters(one: &HostList, other: &HostList) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::Reader;
+    use standin_cluster::{BeaconStatus, Reader};
 
     use super::super::{OnDisk, warnings};
     use super::*;
@@ -228,6 +236,18 @@ mod tests {
         let advice = advice(&new_cluster()).join("\n");
         assert!(advice.contains("It waits for node 2 (10.0.0.3):"), "{advice}");
         assert!(!advice.contains("force-quorum"), "{advice}");
+    }
+
+    #[test]
+    fn a_forced_quorum_is_not_advised_while_beacons_reach_a_lost_node() {
+        let mut status = new_cluster();
+        status.missing_founders.clear();
+        status.nodes.iter_mut().for_each(|node| node.up = node.number < 2);
+
+        for (reached, expected) in [(vec![], HOSTS_LOST), (vec![1], HOSTS_LOST), (vec![1, 2], CUT_OFF)] {
+            status.beacons = vec![BeaconStatus { reaches: reached, ..BeaconStatus::default() }];
+            assert_eq!(advice(&status), [expected]);
+        }
     }
 
     #[test]

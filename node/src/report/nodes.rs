@@ -1,10 +1,12 @@
 //! The names and states of nodes in words.
 
 use serde_json::{Value, json};
-use standin_cluster::{Audience, CheckStatus, NodeName, NodeStatus, Problem, Reader, Status, rounded_up};
+use standin_cluster::{
+    Audience, CheckStatus, MissingService, NodeName, NodeStatus, Problem, Reader, Status, rounded_up,
+};
 
 use super::key::WrongKey;
-use super::{beacons, times};
+use super::{beacons, services, times};
 use crate::config::words::joined;
 
 /// Adds `FIELD_name` for each of these fields of a JSON object that has the number of a node with a name.
@@ -41,6 +43,10 @@ pub(super) enum NodeState {
     ShutDown {
         unix_seconds: i64,
     },
+    /// It was shut down, and its host has returned without it.
+    BackWithoutDaemon,
+    /// It has no problem of its own, but an address is down for lack of this service.
+    LacksService(MissingService),
     /// Its heartbeats are missing, but its beacons say that it serves.
     ServesUnheard,
     /// None if it is well.
@@ -50,18 +56,24 @@ pub(super) enum NodeState {
 impl NodeState {
     pub(super) fn of(status: &Status, node: &NodeStatus) -> Self {
         if let Some(unix_micros) = node.shut_down_unix_micros
-            && node.problems == [Problem::Lost]
-            && !status.has_wrong_key(node)
+            && node.is_in_maintenance()
         {
             return Self::ShutDown { unix_seconds: unix_micros / 1_000_000 };
+        }
+        if node.problems.is_empty()
+            && let Some(missing) = services::missing_on(status, node)
+        {
+            return Self::LacksService(missing);
         }
         Self::of_problems(status, node)
     }
 
-    /// The same, but a node that was shut down counts as lost.
+    /// The same for its own problems only. A node that was shut down counts as lost.
     fn of_problems(status: &Status, node: &NodeStatus) -> Self {
         if let Some(wrong_key) = WrongKey::of(status, node) {
             Self::WrongKey(wrong_key)
+        } else if node.back_without_daemon {
+            Self::BackWithoutDaemon
         } else if node.problems == [Problem::Lost] && beacons::serves_unheard(status, node) {
             Self::ServesUnheard
         } else {
@@ -94,6 +106,10 @@ impl NodeState {
                 let time = times::timestamp_of(unix_seconds * 1_000_000);
                 vec![format!("shut down at {} UTC", times::moment(&time))]
             }
+            Self::BackWithoutDaemon => {
+                vec!["lost: its host was away and is back, but its daemon has not started".into()]
+            }
+            Self::LacksService(missing) => vec![missing.to_string()],
             Self::ServesUnheard => vec!["lost: no heartbeats, but it still serves".into()],
             Self::Problems(problems) => problems.iter().map(|problem| problem.describe(reader)).collect(),
         }
@@ -131,14 +147,15 @@ pub(crate) fn short_state(status: &Status, node: &NodeStatus, reader: Reader<'_>
 
 /// A node's state without its explanation.
 pub(crate) fn brief_state(status: &Status, node: &NodeStatus, reader: Reader<'_>) -> String {
-    if node.shut_down_unix_micros.is_some() {
-        "shut down".into()
-    } else if WrongKey::of(status, node).is_some() {
-        brief_problem(&Problem::Lost, reader)
-    } else if node.problems.is_empty() {
-        "ok".into()
-    } else {
-        joined(node.problems.iter().map(|problem| brief_problem(problem, reader)), ", ")
+    match NodeState::of(status, node) {
+        NodeState::ShutDown { .. } => "shut down".into(),
+        NodeState::WrongKey(_) | NodeState::ServesUnheard => brief_problem(&Problem::Lost, reader),
+        NodeState::BackWithoutDaemon => "daemon not started".into(),
+        NodeState::LacksService(missing) => missing.to_string(),
+        NodeState::Problems(problems) if problems.is_empty() => "ok".into(),
+        NodeState::Problems(problems) => {
+            joined(problems.iter().map(|problem| brief_problem(problem, reader)), ", ")
+        }
     }
 }
 

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use standin_cluster::{AddressStatus, HookWait, RemarkKind, ServiceState, ServiceStatus, Status, summarise};
+use standin_cluster::{
+    AddressStatus, HookWait, MissingService, NodeStatus, RemarkKind, ServiceState, ServiceStatus, Status,
+    summarise,
+};
 
 use super::nodes;
 use super::step::Step;
@@ -14,6 +17,30 @@ pub(crate) fn awaited_stop(one: &AddressStatus) -> Option<&ServiceStatus> {
         .iter()
         .find(is_awaited)
         .filter(|_| one.service_outage.as_ref().is_some_and(|outage| !outage.failed))
+}
+
+/// A node's part in the first address that is down for lack of its service.
+pub(crate) fn missing_on(status: &Status, node: &NodeStatus) -> Option<MissingService> {
+    let mut down =
+        status.addresses.iter().filter(|address| address.node.is_none() || address.lacks_service());
+    down.find_map(|address| {
+        if address.node == Some(node.number) {
+            return address.service_outage.as_ref().map(|outage| outage.why.clone());
+        }
+
+        // The remark outlasts the failure's back-off.
+        let has_failed_start = |service: &ServiceStatus| {
+            node.remarks.iter().any(|remark| {
+                remark.kind == RemarkKind::FailedStart
+                    && (&remark.name, remark.is_check) == (&service.name, service.is_check)
+            })
+        };
+        let failed = address.services.iter().find(|service| {
+            (service.node == node.number && service.has_failed()) || has_failed_start(service)
+        })?;
+        let name = failed.name.clone();
+        Some(if failed.is_check { MissingService::CheckDown(name) } else { MissingService::UnitFailed(name) })
+    })
 }
 
 /// Whether a unit or holder's check is up on a node.
@@ -61,40 +88,43 @@ fn waiting_hooks(status: &Status) -> impl Iterator<Item = String> {
     })
 }
 
-/// What is neither a problem nor a risk, but may not be meant: an ignored part that has failed, and what the nodes have guessed.
-pub(crate) fn notes(status: &Status) -> BTreeSet<String> {
-    let mut notes: BTreeSet<String> = waiting_hooks(status).collect();
-    for node in &status.nodes {
-        for remark in node.remarks.iter().filter(|remark| remark.kind == RemarkKind::PartFailed) {
-            notes.insert(format!(
-                "{}, an optional part of {}, has failed on node {}. If the service needs it, list it in `units`.",
-                remark.unit().unwrap_or_default(),
-                remark.name,
-                node.name()
-            ));
-        }
-    }
+/// What is neither a problem nor a risk, but may not be meant: an ignored part that has failed, and what an address waits for.
+pub(crate) fn notes(status: &Status) -> Vec<String> {
+    let all = waiting_hooks(status).chain(awaited_stops(status));
+    all.chain(failed_parts(status)).collect()
+}
+
+fn awaited_stops(status: &Status) -> impl Iterator<Item = String> {
+    let mut stops = BTreeSet::new();
     for one in &status.addresses {
         if let Some((unit, outage)) = awaited_stop(one).zip(one.service_outage.as_ref()) {
-            notes.insert(format!(
-                "unit {} is still stopping on node {}, and its address waits for that, so far for {} s. Clients may get no \
-                 service meanwhile: a shorter `stop-timeout` limits that time.",
-                unit.name,
-                nodes::name(status, unit.node),
-                outage.seconds
-            ));
-        }
-        for check in &one.guessed_checks {
-            let is_service = one.failing_checks.iter().any(|it| it.check == *check);
-            let guess =
-                if is_service { "tests a service that should run on every node" } else { "marks a role" };
-            notes.insert(format!(
-                "the nodes guess that check {check} {guess}. Declare it with `role = true` if it should pass on one \
-                 node only, or else with `alarm = \"any-down\"`."
-            ));
+            stops.insert((&unit.name, unit.node, outage.seconds));
         }
     }
-    notes
+
+    stops.into_iter().map(|(unit, node, seconds)| {
+        format!(
+            "unit {unit} is still stopping on node {}, and its address waits for that, so far for {seconds} s. Clients \
+             may get no service meanwhile: a shorter `stop-timeout` limits that time.",
+            nodes::name(status, node)
+        )
+    })
+}
+
+fn failed_parts(status: &Status) -> impl Iterator<Item = String> {
+    let mut parts = BTreeSet::new();
+    for node in &status.nodes {
+        for remark in node.remarks.iter().filter(|remark| remark.kind == RemarkKind::PartFailed) {
+            parts.insert((remark.unit().unwrap_or_default(), &remark.name, node.number));
+        }
+    }
+
+    parts.into_iter().map(|(part, unit, node)| {
+        format!(
+            "{part}, an optional part of {unit}, has failed on node {}. If the service needs it, list it in `units`.",
+            nodes::name(status, node)
+        )
+    })
 }
 
 /// A step for each ordinary check that is down on a standby of an address with units, and up on its holder, unless

@@ -23,6 +23,8 @@ pub(crate) enum Step {
         port: u16,
     },
     StartDaemon,
+    /// Its host has returned without it.
+    ExamineStart,
     /// Another program may still serve the addresses on that host.
     StartAfterSwitchOver {
         port: u16,
@@ -58,6 +60,9 @@ pub(crate) enum Step {
         address: IpAddr,
         standby: Option<String>,
     },
+    DeclareRole {
+        check: String,
+    },
     RunOnlyOnHolder {
         check: String,
     },
@@ -83,6 +88,7 @@ impl Step {
                 "beacons show that the daemon runs, so check the network between the nodes' own addresses, \
                  and that port {port} is open for UDP and TCP"
             ),
+            Self::ExamineStart => "see `systemctl status standin` there for the cause, then start it".into(),
             Self::StartDaemon => "run `systemctl start standin` there".into(),
             Self::StartAfterSwitchOver { port } => format!(
                 "once no other program serves the addresses there, start its daemon, and check that the network \
@@ -129,6 +135,11 @@ impl Step {
                     format!(", or run {}", reader.command(format_args!("move {address} {to}")))
                 });
                 format!("restore the route{or_move}. If this is intended, set `watch-router = false`")
+            }
+            Self::DeclareRole { check } => {
+                format!(
+                    "if check {check} should pass on one node only, as for a primary, give it `role = true`"
+                )
             }
             Self::RunOnlyOnHolder { check } => {
                 format!("if check {check} tests a service in `units`, give it `only-on-holder = true`")

@@ -1,5 +1,7 @@
 //! The verdict on a cluster: how urgent its state is, and why in one sentence.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use standin_cluster::{Level, Risk, Status, Warning, summarise};
 
@@ -32,12 +34,14 @@ impl Verdict {
 }
 
 fn sentence(status: &Status, level: Level) -> String {
-    let served = match &status.addresses[..] {
-        [] => "no address is configured".to_owned(),
-        [only] => format!("{} is served", only.address),
-        all => format!("all {} addresses are served", all.len()),
+    let down = summarise(status.unserved().chain(status.without_service()));
+    let waiting = summarise(status.unavailable());
+    let served = match (&waiting, &status.addresses[..]) {
+        (Some(waiting), _) => format!("the service of {waiting} is {}", activity(status)),
+        (None, []) => "no address is configured".to_owned(),
+        (None, [only]) => format!("{} is served", only.address),
+        (None, all) => format!("all {} addresses are served", all.len()),
     };
-    let down = summarise(status.unavailable());
     match (level, down) {
         (Level::Healthy, _) => {
             let up = counted(status.nodes.len(), "node is", "nodes are");
@@ -49,16 +53,15 @@ fn sentence(status: &Status, level: Level) -> String {
                 Some(false) | None => format!("{served}, and {up} up."),
             }
         }
-        (Level::Starting, down) => {
-            format!("the service of {} is {}.", down.unwrap_or_default(), activity(status))
-        }
+        (Level::Starting, _) => format!("{served}."),
         (Level::Maintenance, _) => format!("{}; {served}.", maintenance(status)),
         (Level::Risk, _) => match routers::unreached(status) {
             Some(addresses) => format!("clients in other networks may not reach {addresses}."),
+            None if waiting.is_some() => format!("{served}, and {}.", weakness(status)),
             None => format!("{served}, but {}.", weakness(status)),
         },
         (Level::Unknown, _) => "this node has no quorum, but others have one; ask them.".to_owned(),
-        (Level::Outage, None) => "an address is on two hosts (split brain).".to_owned(),
+        (Level::Outage, None) => format!("{}.", duplicate(status).unwrap_or_default()),
         (Level::Outage, Some(down)) if status.knows_holders() && may_be_served_by_another(status) => {
             format!("no node serves {down}, because every running node is drained.")
         }
@@ -67,6 +70,15 @@ fn sentence(status: &Status, level: Level) -> String {
             format!("no {}, and no node is known to serve {down}.", lacking(status))
         }
     }
+}
+
+/// That an address is in two places, if one is.
+pub(super) fn duplicate(status: &Status) -> Option<String> {
+    if status.is_split() {
+        return Some("an address is on two hosts (split brain)".to_owned());
+    }
+    let addresses: BTreeSet<_> = status.duplicates().collect();
+    summarise(addresses.into_iter()).map(|addresses| format!("another device answers for {addresses} too"))
 }
 
 fn maintenance(status: &Status) -> String {
@@ -86,6 +98,7 @@ fn weakness(status: &Status) -> String {
         status.nodes.iter().filter(|node| !node.problems.is_empty() && !node.is_in_maintenance()).collect();
     let problems = status.warnings.iter().filter(|one| !matches!(one, Warning::Paused { .. })).count();
     match failed[..] {
+        [only] if only.back_without_daemon => format!("the daemon of node {} has not started", only.name()),
         [only] if !only.up => format!("node {} is lost", only.name()),
         [only] => format!("node {} has a problem", only.name()),
         [] if problems > 0 => {
@@ -103,6 +116,7 @@ fn weakness(status: &Status) -> String {
         [] if status.risks().iter().any(|risk| matches!(risk, Risk::FenceFallback { .. })) => {
             "a host has no packet fence".to_owned()
         }
+        [] if status.unavailable().next().is_some() => "there is a risk".to_owned(),
         [] => "the next fault may end that".to_owned(),
         _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),
     }
@@ -155,6 +169,7 @@ pub(crate) fn summary(status: &Status, on_disk: &OnDisk) -> String {
         count => format!("{count} of {} nodes have problems", status.nodes.len()),
     };
     let addresses = match status.unserved().count() {
+        0 if unavailable == 0 && status.level() == Level::Outage => "An address is on two devices".to_owned(),
         0 if unavailable == 0 => "All addresses are served".to_owned(),
         1.. if !status.knows_holders() => {
             format!("Without a {} this node cannot know who serves the addresses", lacking(status))
@@ -169,7 +184,10 @@ pub(crate) fn summary(status: &Status, on_disk: &OnDisk) -> String {
 
 #[cfg(test)]
 mod tests {
-    use standin_cluster::{AddressStatus, NodeStatus, Private, Problem, Reader};
+    use standin_cluster::{
+        AddressStatus, Failure, MissingService, NodeStatus, Private, Problem, Reader, ServiceOutage,
+        ServiceState, ServiceStatus,
+    };
 
     use super::*;
 
@@ -184,12 +202,61 @@ mod tests {
         status
     }
 
+    fn verdict(status: &Status) -> String {
+        let Verdict { label, sentence, .. } = Verdict::of(status);
+        format!("{label}: {sentence}")
+    }
+
+    #[test]
+    fn an_address_whose_service_starts_is_never_called_served() {
+        let mut status = pair();
+        let why = MissingService::CheckPending("web".into());
+        status.addresses[0].service_outage = Some(ServiceOutage { why, failed: false, seconds: 1 });
+        assert_eq!(verdict(&status), "STARTING: the service of 192.0.2.10 is starting.");
+        let state =
+            |status: &Status, at| crate::report::nodes::state(status, &status.nodes[at], Reader::OPERATOR);
+        assert_eq!(state(&status, 0), "ok");
+
+        status.nodes[1].problems = vec![Problem::Drained { seconds_left: None }];
+        assert_eq!(
+            verdict(&status),
+            "MAINTENANCE: node 1 (10.0.0.2) is drained; the service of 192.0.2.10 is starting."
+        );
+        status.nodes[1].problems = vec![Problem::Banned];
+        assert_eq!(
+            verdict(&status),
+            "AT RISK: the service of 192.0.2.10 is starting, and node 1 (10.0.0.2) has a problem."
+        );
+
+        status.nodes[1].problems.clear();
+        let (name, failure) = (String::from("web"), Failure::default());
+        let node = status.nodes[1].name();
+        status.warnings.push(Warning::CheckDown { check: name.clone(), node, failure: None });
+        status.addresses[0].services = vec![ServiceStatus {
+            node: 1,
+            name,
+            is_check: true,
+            state: ServiceState::Failed,
+            problem: Some(failure),
+        }];
+        assert_eq!(verdict(&status), "OUTAGE: clients get no service at 192.0.2.10.");
+        assert_eq!(
+            [state(&status, 0), state(&status, 1)],
+            ["check web has not passed yet", "check web is down"]
+        );
+    }
+
+    #[test]
+    fn a_duplicate_address_is_not_called_split_brain() {
+        let mut status = pair();
+        let (address, node) = (status.addresses[0].address, status.nodes[0].name());
+        status.warnings.push(Warning::OtherHolder { address, mac: "02:00:00:00:00:01".into(), node });
+
+        assert_eq!(verdict(&status), "OUTAGE: another device answers for 192.0.2.10 too.");
+    }
+
     #[test]
     fn maintenance_risk_and_outage_are_told_apart() {
-        let verdict = |status: &Status| {
-            let Verdict { label, sentence, .. } = Verdict::of(status);
-            format!("{label}: {sentence}")
-        };
         let mut status = pair();
         assert_eq!(verdict(&status), "HEALTHY: 192.0.2.10 is served, and 2 nodes are up.");
         (status.nodes[1].problems, status.addresses[0].eligible) =

@@ -309,6 +309,8 @@ fn replace(file: &Path, mut entries: Vec<Entry>) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use standin_cluster::{CauseNode, Ending, Failure, Obstacle, Reason, ServiceFault};
+
     use super::*;
 
     fn moved(number: u32) -> Record {
@@ -355,6 +357,93 @@ mod tests {
                 Vec::from_iter(records.iter().map(|record| record.to_json(Reader::OPERATOR)))
             };
             assert_eq!(shown(&read_records(&file).unwrap()), shown(&all));
+        }
+    }
+
+    fn sentences(records: &[Record]) -> Vec<String> {
+        records.iter().map(|record| record.moved.why.describe(Reader::OPERATOR)).collect()
+    }
+
+    #[test]
+    fn the_files_of_every_release_keep_their_causes_through_a_rewrite() {
+        let frozen = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/frozen/files");
+        for state in [
+            ".",
+            "231268b9-state",
+            "55affbe2/pair/state",
+            "6d48baaa/pair/state",
+            "b17b3e73/1/state",
+            "21261796/1/state",
+            "aa9f721d/1/state",
+        ] {
+            let released = frozen.join(state).join("moves.json");
+            let directory = tempfile::tempdir().unwrap();
+            let file = directory.path().join("moves.json");
+            fs::copy(&released, &file).unwrap();
+            let has_private = fs::copy(private_path(&released), private_path(&file)).is_ok();
+            let text = fs::read_to_string(&released).unwrap();
+
+            shorten(&file).unwrap();
+
+            let records = read_records(&file).unwrap();
+            assert_eq!(records, read_records(&released).unwrap(), "{state}");
+            assert_eq!(records.len(), text.lines().count(), "{state}");
+            assert_eq!(fs::read_to_string(&file).unwrap(), text, "{state}");
+            let output = "pool is exhausted";
+            assert_eq!(sentences(&records).concat().contains(output), has_private, "{state}");
+            for record in records {
+                assert!(!record.moved.why.withheld().describe(Reader::OPERATOR).contains(output));
+            }
+        }
+    }
+
+    /// A cause of each kind that has private text.
+    fn causes_with_output() -> Vec<Cause> {
+        let name = || String::from("db");
+        let mut obstacles = Vec::new();
+        for ending in [None, Some(Ending::Exited(1))] {
+            let failure = || Failure { ending, ..Failure::private("refused: hunter2") };
+            let down = ServiceFault::CheckDown { check: name(), serves_last: true, failure: Some(failure()) };
+            obstacles.extend([
+                Obstacle::Unhealthy { check: Some(down) },
+                Obstacle::CheckDown { check: ServiceFault::UnitFailed { unit: name(), failure: failure() } },
+                Obstacle::CheckDown {
+                    check: ServiceFault::HolderCheckFailed { check: name(), failure: failure() },
+                },
+                Obstacle::ClaimRefused { address: "fd00::".parse().unwrap(), problem: failure() },
+            ]);
+        }
+
+        let alone = obstacles
+            .into_iter()
+            .map(|obstacle| Cause::from(Reason::Ineligible(CauseNode::Unlisted { number: 1 }, obstacle)));
+        let culprit = IpAddr::from([192, 0, 2, 2]);
+        alone.flat_map(|cause| [cause.clone(), Cause::WithGroup { culprit, cause: cause.into() }]).collect()
+    }
+
+    #[test]
+    fn output_stays_private_and_readable_after_0_8_0_has_dropped_the_reasons() {
+        for why in causes_with_output() {
+            let directory = tempfile::tempdir().unwrap();
+            let file = directory.path().join("moves.json");
+            let mut record = moved(1);
+            record.moved.why = why;
+            let written = [record];
+            append(&file, &written).unwrap();
+            assert_eq!(read_records(&file).unwrap(), written);
+            assert!(!fs::read_to_string(&file).unwrap().contains("hunter2"));
+
+            for path in [file.clone(), private_path(&file)] {
+                let mut line: serde_json::Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+                line.as_object_mut().unwrap().remove("reason").unwrap();
+                fs::write(path, line.to_string()).unwrap();
+            }
+            shorten(&file).unwrap();
+
+            let records = read_records(&file).unwrap();
+            assert_eq!(sentences(&records), sentences(&written));
+            assert!(!records[0].moved.why.withheld().describe(Reader::OPERATOR).contains("hunter2"));
+            assert!(!fs::read_to_string(&file).unwrap().contains("hunter2"));
         }
     }
 

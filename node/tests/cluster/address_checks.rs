@@ -19,8 +19,8 @@ fn addresses_follow_the_primary_and_the_highest_score() {
         section(&writes) + "checks = ['primary']\n",
         section(&reads)
             + &format!("priority = {{ {} }}\nweights = {{ replica = 10 }}\n", priority.join(", ")),
-        check("primary", ""),
-        check("replica", "invert = true\n"),
+        check("primary", "role = true\n"),
+        check("replica", "invert = true\nalarm = 'all-down'\n"),
     ];
     write(&bed, &file.concat());
     let observer = Observer::start(&bed).unwrap();

@@ -60,7 +60,6 @@ fn a_node_starts_with_the_history_incidents_and_deferred_hooks_of_55affbe2() {
     assert!(standin(&bed, 0, "why 10.89.1.12").contains("private text"));
     assert!(standin(&bed, 0, "incident list").contains("20261231T094058Z"));
     assert!(shell(&bed, 0, "cat /var/lib/standin/nodes").contains("cluster 1798710055049205"));
-    shell(&bed, 0, "test -e /var/lib/standin/host-processes/sleep");
 }
 
 #[test]

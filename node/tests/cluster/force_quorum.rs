@@ -41,12 +41,14 @@ fn the_last_host_serves_once_no_other_answers_and_the_lost_ones_rejoin() {
     // The others are only cut off, and answer for all four addresses.
     bed.partition(Network::Private, &[&[1, 2], &[0]]).unwrap();
     served_by(&client, &[1, 2]);
-    wait_for_status(&bed, "run `standin force-quorum`");
+    wait_for_status(&bed, "beacons show that other hosts are running");
+    assert!(!standin(&bed, "status").0.contains("force-quorum"));
     is_refused(&bed, "force-quorum --yes", &format!("still answers for {} (and 3 more)", addresses[0]));
 
     bed.power_off(1).unwrap();
     bed.power_off(2).unwrap();
     bed.heal(Network::Private).unwrap();
+    wait_for_status(&bed, "run `standin force-quorum`");
     is_refused(&bed, "force-quorum", "Risk of split brain");
     let (said, status) = standin(&bed, "force-quorum --yes --json");
     let result: Value = serde_json::from_str(&said).unwrap();
@@ -59,6 +61,10 @@ fn the_last_host_serves_once_no_other_answers_and_the_lost_ones_rejoin() {
     bed.start(0).unwrap();
     wait_for_status(&bed, "All addresses are served");
     assert!(standin(&bed, "force-quorum").0.starts_with("The quorum was forced already."));
+    let on_terminal =
+        format!("SHELL=/bin/sh script -qec 'stty cols 80; {STANDIN} force-quorum' /dev/null </dev/null");
+    let shown = shell(&bed, 0, &on_terminal);
+    assert!(shown.contains("Note:") && shown.lines().all(|line| line.len() <= 80), "{shown}");
 
     // Together they are a majority of the list that they have stored.
     for node in [1, 2] {

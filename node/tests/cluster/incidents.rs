@@ -123,6 +123,17 @@ fn events_of(file: &[u8]) -> String {
     format!("{events:?}")
 }
 
+/// Saves the last minute on node 0. Returns the file, its events, its replayed inputs and the list of incidents as one text.
+pub(super) fn all_recorded_text(bed: &Testbed) -> String {
+    shell(bed, 0, &save_command("--last 1m"));
+    let file = incident_file(bed, 0);
+    let saved = fs::read(&file).unwrap();
+
+    let trace = replay_ok(&file, &["--trace", "inputs"]);
+    let list = standin(bed, 0, "incident list");
+    [String::from_utf8_lossy(&saved).into_owned(), events_of(&saved), trace, list].join("\n")
+}
+
 /// The first recording of a file, with one record replaced: the first for which `change` returns a replacement.
 fn rewritten(file: &[u8], change: impl for<'a> Fn(&Record<'a>) -> Option<Record<'a>>) -> Vec<u8> {
     // A file begins with its magic and the version of its format.

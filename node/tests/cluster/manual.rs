@@ -24,6 +24,7 @@ mod hetzner;
 mod init;
 mod kubernetes;
 mod notifications;
+mod occupied_addresses;
 mod pass_through;
 mod patroni;
 mod recipes;

@@ -151,6 +151,8 @@ fn a_stateful_firewall_is_a_problem_and_a_missing_standby_is_a_risk() {
     shows(|| standin(&bed, "status --json").0, "no_standby");
     all_is_well(&bed);
     assert_eq!(standin(&bed, "status --nagios").1, 1);
+    shows(|| standin(&bed, "status").0, "if check web should pass on one node only");
+    assert!(shell(&bed, 1, &format!("{STANDIN} check")).contains("`role"));
     shows(|| standin(&bed, "status").0, &format!("Last move of {address}: "));
     assert!(shell(&bed, 2, &format!("{STANDIN} drain")).starts_with("Node 2 "));
     assert!(shell(&bed, 2, &format!("{STANDIN} undrain")).starts_with("Node 2 "));

@@ -49,7 +49,16 @@ fn mistakes_are_warnings_and_commands_run_only_on_request() {
     prints(&bed, &format!("{check} --strict --json"), &["\"right\":false", "\"up\":false", "exit 78"]);
     with("process = 'standind'");
     prints(&bed, &check, &["check web: passes"]);
-    shell(&bed, 0, "test ! -e /var/lib/standin/host-processes");
+    // The process gets its name only after it has left the host's namespace.
+    shell(
+        &bed,
+        0,
+        "cp /bin/sleep /var/lib/boxed; setsid unshare --net /var/lib/boxed 600 </dev/null >/dev/null 2>&1 &",
+    );
+    with("process = 'boxed'\nany-namespace = true");
+    shows(|| shell(&bed, 0, &format!("{STANDIN} {check}")), "check web: passes");
+    with("process = 'boxed'");
+    prints(&bed, &check, &["warning: check web", "any-namespace", "exit 0"]);
 
     with(&format!("tcp = '{address}:9'\ninvert = true\n{}", section(&[10, 79, 0, 9].into())));
     let warnings = ["tests the floating address", "none of its networks contains 10.79.0.9"];

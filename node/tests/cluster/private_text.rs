@@ -2,17 +2,24 @@
 
 use std::fs;
 
+use standin_testbed::Testbed;
+use standin_testbed::test_network::http_get;
+
 use super::common::bed::wait;
+use super::incidents::all_recorded_text;
 use super::{LIMIT, STANDIN, hosts, nodes_line, section, shell, write};
 
 const SECRET: &str = "hunter2";
+const METRICS: &str = "127.0.0.1:4380";
+const PAGE: &str = "127.0.0.1:4381";
 
 #[test]
 fn only_root_and_the_status_group_read_errors_and_output_in_new_and_old_files() {
     let Some(bed) = hosts("toml-private", 1) else { return };
     let configure = |head: &str, option: &str| {
         let check = format!("[[check]]\nname = 'db'\n{option} = '[ ! -e /run/sick ] || ! echo {SECRET}'\n");
-        write(&bed, &format!("{}{head}\n{}{check}", nodes_line(&[0]), section(&bed.addresses()[0])));
+        let ports = format!("metrics = '{METRICS}'\nstatus-page = '{PAGE}'\n");
+        write(&bed, &format!("{}{ports}{head}\n{}{check}", nodes_line(&[0]), section(&bed.addresses()[0])));
     };
     let shows = |command: &str, wanted: &str| {
         let output = || bed.shell(0, command).unwrap().out;
@@ -40,8 +47,27 @@ fn only_root_and_the_status_group_read_errors_and_output_in_new_and_old_files() 
     finds("65534", "only for root", "checks.json moves.json reload.json");
     finds("65534", SECRET, "");
     shows(&format!("{STANDIN} why 192.0.2.10"), SECRET);
+    assert_ports_lack_the_secret(&bed);
+    let recorded = all_recorded_text(&bed);
+    assert!(recorded.contains("check db is down"), "the recording lacks the move");
+    assert!(!recorded.contains(SECRET), "the recording has the secret");
 
     configure("", "command");
     shell(&bed, 0, &format!("{STANDIN} reload"));
     finds("daemon", SECRET, "");
+}
+
+/// Each route must report the failed check, without its output. The page itself is static, and draws `/page.json`.
+fn assert_ports_lack_the_secret(bed: &Testbed) {
+    for (server, path, report) in [
+        (PAGE, "/page.json", "check db is down"),
+        (PAGE, "/status.json", "check db is down"),
+        (METRICS, "/metrics", "standin_check_up{check=\"db\"} 0"),
+    ] {
+        let get = || bed.inside(0, || http_get(server, path)).unwrap();
+        wait(LIMIT, || get().contains(report), || format!("{path} lacks {report:?}: {}", get()));
+
+        let body = get();
+        assert!(!body.contains(SECRET), "{path}: {body}");
+    }
 }

@@ -103,7 +103,7 @@ fn a_working_router_passes_and_lost_routes_are_named() {
         "OK: router 10.78.255.1 on eth1 reaches 10.78.1.1",
         "OK: router fd78::ffff on eth1 reaches fd78::100",
     ];
-    assert_prints(&bed, 0, &[passes[0], passes[1], "NOT TESTED: fe80::100", "set `watch-router = true`"]);
+    assert_prints(&bed, 0, &[passes[0], passes[1], "NOT TESTED: fe80::100"]);
 
     let bogons = |verb| {
         format!("for net in 192.0.2 198.51.100 203.0.113; do ip route {verb} blackhole $net.0/24; done")

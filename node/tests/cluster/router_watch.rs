@@ -56,8 +56,10 @@ struct Row {
     later: &'static [Step],
     /// The client is on the link.
     is_local: bool,
-    /// It is reported even with the option unset.
+    /// With the option unset, it is reported as `no_route`.
     is_lost_route: bool,
+    /// Only `true` reports it, since the holder has never had a route.
+    needs_true: bool,
 }
 
 const fn row(name: &'static str, first: &'static [Step], later: &'static [Step]) -> Row {
@@ -70,6 +72,7 @@ const fn row(name: &'static str, first: &'static [Step], later: &'static [Step])
         later,
         is_local: false,
         is_lost_route: false,
+        needs_true: false,
     }
 }
 
@@ -91,7 +94,7 @@ const FAULTS: &[Row] = &[
         &[On(0, "ip rule del from 10.78.0.0/16 table 7")],
     ),
     row("beside another", &[Hosts("ip route add default via 10.77.0.249 metric 200")], &[BOUNCE, MoveTo(0)]),
-    row("missing at the start", &[On(0, "ip route del default")], &[]),
+    Row { needs_true: true, ..row("missing at the start", &[On(0, "ip route del default")], &[]) },
     Row {
         is_lost_route: true,
         options: ["", "address-up = 'mkdir /run/once && ip route add default via 10.78.255.1; true'"],
@@ -130,7 +133,8 @@ const FAULTS: &[Row] = &[
     ),
     row("IP filter", &[], &[Switch("rule bridge forward 'oifname n0-eth1 ether type ip drop'")]),
     row("stale ARP", &[], &[Router("ip neigh replace $VIP dev eth1 lladdr 02:00:00:00:00:99 nud permanent")]),
-    row("move without a route", &[On(1, "ip route del default")], &[MoveTo(1)]),
+    row("stale ARP after a move", &[], &[Router("ip neigh change $VIP dev eth1 nud permanent"), MoveTo(1)]),
+    Row { needs_true: true, ..row("move without a route", &[On(1, "ip route del default")], &[MoveTo(1)]) },
     Row { is_lost_route: true, ..row("beside bogons", &[Hosts("bogons")], &[On(0, "ip route del default")]) },
     Row {
         is_lost_route: true,
@@ -232,7 +236,7 @@ const WORKING: &[Row] = &[
     steady("masquerade on one", &[On(1, "rule ip postrouting 'oifname eth1 masquerade' nat")]),
     steady("VPN on one", &[On(1, "tunnel; ip route add 10.80.0.0/24 via $GW")]),
     row("bogons later", &[], &[Hosts("bogons")]),
-    row("VPN later", &[], &[On(0, "ip route add 10.80.0.0/24 via $GW; tunnel")]),
+    steady("one host is answered", &[Switch("rule bridge prerouting 'iifname n1-eth1 ip ttl 1 drop'")]),
     row("short loss", &[], &[On(0, "ip route del default; sleep 10; ip route add default via $GW")]),
 ];
 
@@ -269,8 +273,7 @@ impl Site {
             Router(
                 "sysctl -qw net.ipv6.conf.all.disable_ipv6=0 net.ipv6.conf.all.forwarding=1
                 for net in fd78 fe80; do ip address add $net::ffff/64 dev eth1 nodad; done; ip address add fd80::1/64 dev eth0 nodad
-                ip route add default via 10.80.0.2
-                rule ip prerouting 'ip ttl 1 counter'",
+                ip route add default via 10.80.0.2",
             ),
             Hosts(
                 "ip route flush table default; ip route add default via $GW
@@ -287,6 +290,10 @@ impl Site {
             one["node"] == 0 && one["router"]["state"].as_str().is_some_and(|state| state != "new_route")
         };
         site.wait(|| is_known(&site.entry()));
+        if option.is_empty() && !row.later.is_empty() && site.entry()["router"]["state"] == "answers" {
+            // The state does not show when the answers have lasted.
+            sleep(Duration::from_secs(34));
+        }
         site.apply(row.later);
         Some(site)
     }
@@ -405,30 +412,27 @@ fn slow_with_true_every_fault_is_reported() {
 
 #[test]
 #[ignore = "slow: a route is expected after 30 s"]
-fn slow_unset_a_lost_route_is_reported_until_a_reload() {
-    for_each(FAULTS.iter().filter(|row| row.is_lost_route), "", |site| {
-        assert_eq!(site.expect_risk(), "no_route");
+fn slow_unset_a_lost_route_or_router_is_reported_until_a_reload() {
+    for_each(FAULTS.iter().filter(|row| !row.needs_true), "", |site| {
+        assert_eq!(site.expect_risk(), if site.row.is_lost_route { "no_route" } else { "router_silent" });
         let verdict = format!("AT RISK: clients in other networks may not reach {}.", site.address);
         assert!(has_words(&standin(&site.bed, 1, "status --verbose"), &verdict));
         // This is how `standin apply` reloads hosts that nobody has looked at.
-        let socket = site.bed.root(0).unwrap().join("run/standin/control.socket");
+        let holder = usize::from(site.entry()["node"] == 1);
+        let socket = site.bed.root(holder).unwrap().join("run/standin/control.socket");
         let mut stream = UnixStream::connect(socket).unwrap();
         writeln!(stream, r#"{{"version":1,"command":"reload-edited"}}"#).unwrap();
         assert!(BufReader::new(stream).lines().next().unwrap().unwrap().contains("reloaded"));
-        assert!(site.risk(0).is_some());
-        standin(&site.bed, 0, "reload");
+        assert!(site.risk(holder).is_some());
+        standin(&site.bed, holder, "reload");
         site.wait(|| site.risk(1).is_none());
     });
 }
 
 #[test]
 #[ignore = "slow: a route is expected after 30 s"]
-fn slow_unset_no_working_setup_raises_a_risk_or_sends_a_packet() {
-    for_each(WORKING, "", |site| {
-        site.expect_no_risk();
-        let counter = site.in_namespace("router", "nft list table ip test_prerouting");
-        assert!(counter.contains("packets 0 "), "{}: {counter}", site.row.name);
-    });
+fn slow_unset_no_working_setup_raises_a_risk() {
+    for_each(WORKING, "", Site::expect_no_risk);
 }
 
 #[test]

@@ -85,6 +85,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         | Verb::Endpoint(who, _)
         | Verb::Rename(who, _)
         | Verb::Gateway(who, _)
+        | Verb::GatewayEntries(who, _)
         | Verb::DefaultRoute(who, _)
         | Verb::Firewall(who, _)
         | Verb::MessageCost(who, _)
@@ -208,6 +209,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         }
         Verb::Announcements(_, pass) => host::faults_mut(world, host).drops_announcements = !pass,
         Verb::Gateway(_, answers) => host::faults_mut(world, host).is_ignored_by_gateway = !answers,
+        Verb::GatewayEntries(_, are_fresh) => host::faults_mut(world, host).is_stale_at_gateway = !are_fresh,
         Verb::DefaultRoute(_, exists) => host::faults_mut(world, host).lacks_default_route = !exists,
         Verb::Uplink(_, works) => reach::set_uplink(layout, world, host, *works),
         Verb::Endpoint(_, is_free) => set_endpoint(world, host, *is_free),

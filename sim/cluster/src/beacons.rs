@@ -114,7 +114,9 @@ pub(crate) fn watch_routers(
     queries: &[RouteQuery],
 ) -> (Duration, Done) {
     let findings: Vec<_> = queries.iter().map(|query| find_route(layout, world, host, query)).collect();
-    let is_silent = findings.iter().any(|finding| matches!(finding, RouteFinding::Silent(_)));
+    let is_silent = queries.iter().zip(&findings).any(|(query, finding)| {
+        query.pings && !matches!(finding, RouteFinding::Answered(_) | RouteFinding::NoRoute)
+    });
     (if is_silent { PING_TIMEOUT } else { LISTING }, Done::Routers(findings))
 }
 

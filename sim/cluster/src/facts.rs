@@ -9,8 +9,8 @@ use std::sync::Arc;
 use standin_base::machine::Noticed as _;
 use standin_base::text::{Piece, Problem};
 use standin_cluster::{
-    ClaimAction, ClaimState, Cluster, Fence, NodeStatus, Notice, Problem as NodeProblem, Response, Risk,
-    Warning,
+    ClaimAction, ClaimState, Cluster, Fence, Level, NodeStatus, Notice, Problem as NodeProblem, Response,
+    Risk, Warning,
 };
 use standin_sim_engine::kit_helpers::ip_address;
 use standin_sim_engine::scenario::words::{Words, unknown};
@@ -64,6 +64,7 @@ pub(super) const FACTS: &[&str] = &[
     "follows-role",
     "last-move",
     "shut-down",
+    "verdict",
     "status-ok",
     "protected",
     "quorum-lost",
@@ -145,6 +146,15 @@ const WARNINGS: [Named<Warning>; 38] = [
     (|it| matches!(it, Warning::ConfigDiffers { .. }), "config-differs"),
 ];
 
+const LEVELS: [(Level, &str); 6] = [
+    (Level::Healthy, "healthy"),
+    (Level::Starting, "starting"),
+    (Level::Maintenance, "maintenance"),
+    (Level::Risk, "risk"),
+    (Level::Unknown, "unknown"),
+    (Level::Outage, "outage"),
+];
+
 const RESPONSES: [Named<Response>; 8] = [
     (|it| matches!(it, Response::Done), "done"),
     (|it| matches!(it, Response::Refused { .. }), "refused"),
@@ -218,6 +228,7 @@ pub(crate) enum Claim {
     /// With whether it was unplanned.
     LastMove(HostId, IpAddr, bool),
     ShutDown(HostId, HostId),
+    Verdict(HostId, Level),
     Response(HostId, fn(&Response) -> bool),
     Noticed(HostId, String),
 }
@@ -328,6 +339,7 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
             ip_address(words)?,
             words.one_of("a kind of move", &[(false, "planned"), (true, "unplanned")])?,
         ),
+        "verdict" => Claim::Verdict(words.host()?, words.one_of("a verdict", &LEVELS)?),
         "shut-down" => Claim::ShutDown(words.host()?, words.host()?),
         "log-dropped" => Claim::LogDropped(words.host()?),
         "quorum-lost" => Claim::QuorumLost(words.host()?),
@@ -490,6 +502,7 @@ impl<M: Simulated> View<'_, M> {
             Claim::ShutDown(at, of) => {
                 self.node(*at, *of).is_some_and(|node| node.shut_down_unix_micros.is_some())
             }
+            Claim::Verdict(host, level) => status(host).is_some_and(|status| status.level() == *level),
             Claim::QuorumLost(host) => status(host).is_some_and(|status| status.quorum_lost),
             Claim::NodeLists(host, count) => {
                 status(host).is_some_and(|it| it.node_lists.len() == *count as usize)

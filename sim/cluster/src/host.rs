@@ -99,6 +99,8 @@ pub(super) struct Faults {
     pub(super) dropped_beacons: Dropped,
     /// The gateway does not answer its probes, but still forwards the client's packets.
     pub(super) is_ignored_by_gateway: bool,
+    /// The gateway's neighbour entries for the addresses that it holds name another machine.
+    pub(super) is_stale_at_gateway: bool,
     pub(super) lacks_default_route: bool,
     pub(super) provider: Option<ProviderFault>,
 }
@@ -286,7 +288,6 @@ impl Translator<Cluster> for Layout {
         startup.last_holders.clone_from(&files.last_holders);
         startup.last_servers.clone_from(&files.last_servers);
         startup.kept_connections.clone_from(&files.kept_connections);
-        startup.shared_checks = commands::unchanged_checks(&files.shared_checks, &startup.config);
         startup.served_until = files.served_until;
         startup.beacon_record = Some(files.beacon_record.clone());
         startup.last_held.clone_from(&files.last_held);
@@ -443,11 +444,6 @@ impl<M: Simulated> HostModel<M> for Layout {
             | Job::DestroyConnections { .. }
             | Job::DetachAddress(_)
             | Job::RemoveAddress(_) => return clients::start_job(world, (host, job), what),
-            Job::StoreSharedChecks(names) => {
-                let checks = active_config(world, host).checks.iter().filter(|it| names.contains(&it.name));
-                files_mut(world, host).shared_checks = checks.cloned().collect();
-                None
-            }
             Job::StoreFailedStarts(lines) => {
                 files_mut(world, host).failed_starts = lines;
                 None

@@ -1,7 +1,7 @@
 //! Which hosts the two clients reach: one is on the clients' link, and the other behind the gateway.
 //!
 //! The gateway's neighbour table follows the same announcements as that of the client on the link. So both clients ask the same
-//! host, and differ only in the way back.
+//! host, and differ only in the way back, unless `gateway-stale` keeps the gateway's packets from that host.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -106,19 +106,24 @@ pub(crate) fn find_route(
     query: &RouteQuery,
 ) -> RouteFinding {
     let (address, gateway) = (query.address, if query.address.is_ipv4() { GATEWAY } else { IPV6_GATEWAY });
+    let (is_elsewhere, is_heard) =
+        (layout.routed_elsewhere.contains(&host), reaches_gateway(layout, world, host));
     if layout.lacks_gateway || address.is_ipv4() && !has_default_route(layout, world, host) {
         RouteFinding::NoRoute
-    } else if !query.pings {
-        if layout.routed_elsewhere.contains(&host) {
-            RouteFinding::RouteElsewhere
-        } else {
-            RouteFinding::Route
-        }
-    } else if reaches_gateway(layout, world, host) && world.client_served_by(address) == Some(host) {
+    } else if !query.pings || query.compares && !is_heard {
+        if is_elsewhere { RouteFinding::RouteElsewhere } else { RouteFinding::Route }
+    } else if is_heard && gateway_delivers_to(world, address) == Some(host) {
         RouteFinding::Answered(Some(gateway))
+    } else if is_elsewhere {
+        RouteFinding::SilentElsewhere(Some(gateway))
     } else {
         RouteFinding::Silent(Some(gateway))
     }
+}
+
+/// The host that gets the gateway's packets for an address.
+pub(crate) fn gateway_delivers_to(world: &World<impl Simulated>, address: IpAddr) -> Option<HostId> {
+    world.client_served_by(address).filter(|host| !host::faults(world, *host).is_stale_at_gateway)
 }
 
 /// Addresses in 2001:db8::/32 stand for those that a router's advertisements give.
@@ -128,7 +133,7 @@ fn is_autoconfigured(address: IpAddr) -> bool {
 
 /// Whether the client behind the gateway gets answers from an address.
 pub(crate) fn answers_routed_client(layout: &Layout, world: &World<impl Simulated>, address: IpAddr) -> bool {
-    let Some(host) = world.client_served_by(address) else { return false };
+    let Some(host) = gateway_delivers_to(world, address) else { return false };
     !layout.lacks_gateway && (address.is_ipv6() || can_have_default_route(layout, world, host))
 }
 

@@ -1,13 +1,19 @@
 use proptest::prelude::*;
 use standin_base::text::lines;
+use standin_base::time::Duration;
+use standin_cluster::{Cause, MoveStage};
+use standin_leases::addresses::reason::{Obstacle, Reason};
 use standin_sim_engine::campaign::prepare;
 use standin_sim_engine::kit_helpers::setup;
 use standin_sim_engine::outcome::{Outcome, Verdict};
 use standin_sim_engine::plan::Overrides;
 use standin_sim_engine::scenario::command::{Show, run_text};
+use standin_sim_engine::scenario::parse::parse;
+use standin_sim_engine::world::time::Moment;
 
 use super::settings::HOST_SETTINGS;
 use super::*;
+use crate::player::Player;
 
 const MANUAL: &str = include_str!("../../../scenarios/README.md");
 
@@ -61,6 +67,7 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "endpoint-block n0 and endpoint-free all",
         "interface-rename n0 and interface-rename-back all",
         "gateway-ignore n0 and gateway-answer all",
+        "gateway-stale n0 and gateway-fresh all",
         "default-route-del n0 and default-route-add all",
         "port-dead n0 n1 and port-fine n2",
         "beacons-drop n0 in and beacons-drop n1 out and beacons-drop all and beacons-pass n0",
@@ -214,19 +221,37 @@ fn the_history_names_a_stall_an_outage_of_all_hosts_and_a_preference() {
 /// A daemon starts after a long absence. Once it has heard the holder, the address moves at each stage of its start-up.
 #[test]
 fn a_returning_node_invents_no_outage() {
+    let is_manual = |cause: &Cause| matches!(cause.reason(), Some(Reason::Manual));
+    let is_lost = |cause: &Cause| matches!(cause.obstacle(), Some(Obstacle::Lost { .. }));
     for at in (20_110..21_200).step_by(180) {
-        for (step, cause) in [("move 10.1.0.10 n1 on n0", "moved by hand"), ("crash n0", "was lost")] {
+        for (step, is_crash) in [("move 10.1.0.10 n1 on n0", false), ("crash n0", true)] {
             let steps =
                 format!("at 3s stop n4\nat 20s start n4\nat {at}ms {step}\nat 30s move 10.1.0.10 n2 on n1");
-            let outcome = play(&format!("nodes 5; set vips 1; set prefer 10.1.0.10@0+1\n{steps}\nend 34s"));
+            let text = format!("nodes 5; set vips 1; set prefer 10.1.0.10@0+1\n{steps}\nend 34s");
+            let outcome = play(&text);
             assert_eq!(outcome.verdict, Verdict::Passed, "{steps}");
             let lines = outcome.lines.iter().filter(|line| line.host == Some(HostId(4)));
-            let moves = lines.filter(|line| line.kind == "moved" || line.kind == "outage");
-            let moves: Vec<_> = moves.map(ToString::to_string).collect();
-            let [_, early, late] = &moves[..] else { panic!("{steps}: {moves:#?}") };
-            assert!(early.contains(cause) && late.contains("moved by hand"), "{steps}: {moves:#?}");
+            let moves: Vec<_> = lines.filter(|line| line.kind == "moved" || line.kind == "outage").collect();
+            assert_eq!(moves.len(), 3, "{steps}: {moves:#?}");
+
+            let causes = recorded_causes(&text, outcome.simulated, HostId(4));
+            let [.., early, late] = &causes[..] else { panic!("{steps}: {causes:#?}") };
+            let is_true = if is_crash { is_lost(early) } else { is_manual(early) };
+            assert!(is_true && is_manual(late), "{steps}: {causes:#?}");
         }
     }
+}
+
+/// The causes in a host's history when a scenario has run for some time.
+fn recorded_causes(text: &str, time: Duration, host: HostId) -> Vec<Cause> {
+    let scenario = parse::<ClusterKit>(text).unwrap();
+    let mut player = Player::start(&scenario.setup).unwrap();
+    player.play(&scenario.steps);
+    player.run_until(Moment::START + time);
+
+    let records = host::files(player.world(), host).moves.iter();
+    let settled = records.filter(|record| matches!(record.stage, MoveStage::Final | MoveStage::Resolved));
+    settled.map(|record| record.why.clone()).collect()
 }
 
 proptest! {

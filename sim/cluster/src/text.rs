@@ -3,7 +3,7 @@
 
 use standin_base::machine::{Effect, Input, LinkId};
 use standin_cluster::{Done, Ending, Fact, Job, Order, Reader, Request, Response, wire_text};
-use standin_leases::message::text::addresses;
+use standin_leases::message::text::{Names, addresses};
 use standin_sim_engine::world::input_text::{self, Payload, placed, result, text_or_size, variant};
 
 use crate::daemon::Simulated;
@@ -12,6 +12,11 @@ use crate::hooks::state_of;
 /// A datagram, a beacon, or a piece of a stream.
 pub fn message(bytes: &[u8]) -> String {
     wire_text::describe(bytes).unwrap_or_else(|| text_or_size(bytes))
+}
+
+/// The same with the names of nodes instead of their numbers.
+pub fn message_with_names(bytes: &[u8], names: Names<'_>) -> String {
+    wire_text::describe_named(bytes, names).unwrap_or_else(|| text_or_size(bytes))
 }
 
 /// What a daemon is given.

@@ -90,6 +90,8 @@ pub(super) const VERBS: &[&str] = &[
     "interface-rename-back",
     "gateway-ignore",
     "gateway-answer",
+    "gateway-stale",
+    "gateway-fresh",
     "default-route-del",
     "default-route-add",
     "port-dead",
@@ -214,6 +216,8 @@ pub(crate) enum Verb {
     Rename(Target, bool),
     /// Whether the gateway answers the host's probes.
     Gateway(Target, bool),
+    /// Whether the gateway's neighbour entries follow the addresses to the host.
+    GatewayEntries(Target, bool),
     /// Whether the host has its default route.
     DefaultRoute(Target, bool),
     /// Whether the switch port works behind which these hosts are.
@@ -367,6 +371,9 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
             Verb::Rename(words.who()?, first.text == "interface-rename")
         }
         "gateway-ignore" | "gateway-answer" => Verb::Gateway(words.who()?, first.text == "gateway-answer"),
+        "gateway-stale" | "gateway-fresh" => {
+            Verb::GatewayEntries(words.who()?, first.text == "gateway-fresh")
+        }
         "default-route-del" | "default-route-add" => {
             Verb::DefaultRoute(words.who()?, first.text == "default-route-add")
         }
@@ -538,6 +545,7 @@ impl Verb {
             Self::Endpoint(who, false) => Self::Endpoint(who, true),
             Self::Rename(who, true) => Self::Rename(who, false),
             Self::Gateway(who, false) => Self::Gateway(who, true),
+            Self::GatewayEntries(who, false) => Self::GatewayEntries(who, true),
             Self::DefaultRoute(who, false) => Self::DefaultRoute(who, true),
             Self::Port(hosts, false) => Self::Port(hosts, true),
             Self::Beacons(who, dropped) if dropped != Dropped::None => Self::Beacons(who, Dropped::None),

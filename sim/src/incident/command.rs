@@ -1,7 +1,7 @@
 //! `replay`: recordings of real daemons, run again and compared.
 
 use std::fs;
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, IsTerminal, Write as _};
 use std::path::{Path, PathBuf};
 
 use standin_sim_engine::cli::output_file::AtomicFile;
@@ -11,7 +11,11 @@ use standin_sim_engine::cli::{BAD_FILE, CRASH, Refusal, print};
 use crate::incident::Incident;
 use crate::incident::load::{Input, load};
 use crate::incident::play::{Stop, play};
+use crate::rehearsal::columns::paragraphs;
 use standin_sim_cluster::ClusterKit;
+
+/// A wrapped row of the account continues behind the column of times.
+const ROW_INDENT: usize = 11;
 
 /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened.
 ///
@@ -57,7 +61,9 @@ impl Replay {
         }
         let inputs = self.files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
         let loaded = load(&inputs, self.other_build);
-        loaded.problems.iter().for_each(|problem| eprintln!("error: {problem}"));
+        for problem in &loaded.problems {
+            eprint!("{}", fitted(&format!("error: {problem}\n"), &io::stderr()));
+        }
         if loaded.parts.is_empty() {
             return Err(Refusal { status: BAD_FILE, said: "there is nothing to replay".into() });
         }
@@ -68,7 +74,7 @@ impl Replay {
             print(&format!("{}\n", incident.to_json()));
         } else if self.view.state.is_empty() {
             self.print_trace(&incident);
-            print(&(incident.account() + &written));
+            print(&(fitted(&incident.account(), &io::stdout()) + &written));
         } else {
             self.view.states_of(
                 incident.len(),
@@ -105,7 +111,7 @@ impl Replay {
             );
             // The page has the addresses of clients.
             AtomicFile::begin_private(page)?.finish(|out| incident.write_page(&command, out))?;
-            written += &format!("Wrote the page {}.\n", page.display());
+            written += &fitted(&format!("Wrote the page {}.\n", page.display()), &io::stdout());
         }
         if let Some(path) = &self.into_scenario {
             let unknown =
@@ -113,13 +119,22 @@ impl Replay {
             let (text, result) = incident.scenario().ok_or_else(|| Refusal::file(path, unknown))?;
             let file = AtomicFile::begin(path)?;
             file.finish(|out| out.write_all(text.as_bytes()))?;
-            written += &format!(
-                "Wrote the scenario {0}; in the simulator {result}.\nRun it with: standin-sim scenario run {0}\n",
-                path.display()
-            );
+            let sentence = format!("Wrote the scenario {}; in the simulator {result}.\n", path.display());
+            written += &fitted(&sentence, &io::stdout());
+            written += &format!("Run it with: standin-sim scenario run {}\n", path.display());
         }
         Ok(written)
     }
+}
+
+/// Wraps lines for a terminal. A pipe gets them whole, so that they can be searched.
+fn fitted(text: &str, stream: &impl IsTerminal) -> String {
+    if !stream.is_terminal() {
+        return text.to_owned();
+    }
+
+    let wrap = |line: &str| paragraphs(line, if line.starts_with(' ') { ROW_INDENT } else { 2 });
+    text.split_inclusive('\n').map(wrap).collect()
 }
 
 fn read(file: &Path) -> Result<Input, Refusal> {

@@ -10,7 +10,7 @@ use super::align::{Message, Stamp};
 use super::downtime::Outage;
 use super::faults::seconds;
 use super::trace::{columns, message_in_words};
-use super::words::{Step, name_numbers};
+use super::words::Step;
 use super::{AFTERMATH, Incident, timeline};
 use crate::outcome::{Outcome, Verdict};
 use crate::plan::Setup;
@@ -238,7 +238,9 @@ impl Incident<'_> {
                 message.sent.and_then(|sent| arrivals.get(&sent)).copied().filter(|cause| *cause < place);
             (
                 (*at, message.from, message.to, 0, read, lost, cause),
-                self.with_names(&name_numbers(&message_in_words(&message.bytes), &names)),
+                self.with_names(&message_in_words(&message.bytes, &|node| {
+                    Some((*names.get(&node.0)?)?.into())
+                })),
             )
         };
         kept.iter().enumerate().map(arrow).collect()

@@ -2,6 +2,7 @@
 
 use standin_cluster::Notice;
 use standin_core::machine::{Datagram, Effect, Noticed as _};
+use standin_leases::message::text::Names;
 use standin_recording::events::Event;
 use standin_recording::player::{Daemon, Given};
 use standin_recording::printable;
@@ -125,11 +126,11 @@ pub(super) fn effect_in_words(effect: &Effect<Daemon>) -> String {
 }
 
 pub(super) fn datagram_in_words(direction: &str, datagram: &Datagram) -> String {
-    format!("datagram {direction} {}: {}", datagram.peer, message_in_words(&datagram.bytes))
+    format!("datagram {direction} {}: {}", datagram.peer, message_in_words(&datagram.bytes, &|_| None))
 }
 
-pub(super) fn message_in_words(bytes: &[u8]) -> String {
-    shortened(&text::message(bytes))
+pub(super) fn message_in_words(bytes: &[u8], names: Names<'_>) -> String {
+    shortened(&text::message_with_names(bytes, names))
 }
 
 fn shortened(text: &str) -> String {

@@ -99,15 +99,3 @@ impl Incident<'_> {
         Step { at, verb: statement.verb, what: printable(&what), hosts: printable(&hosts) }
     }
 }
-
-/// A message's text with a name instead of each `node 2`.
-pub(super) fn name_numbers(text: &str, names: &BTreeMap<u32, Option<&str>>) -> String {
-    let mut parts = text.split("node ");
-    let mut named = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (number, rest) = part.split_at(part.find([' ', ',', ';']).unwrap_or(part.len()));
-        let name = number.parse::<u32>().ok().and_then(|number| *names.get(&number)?);
-        named.extend(name.map_or(["node ", part], |name| [name, rest]));
-    }
-    named
-}

@@ -111,7 +111,6 @@ impl Host {
             | Job::GuardUnits(_)
             | Job::SetCleanup { .. }
             | Job::StoreKeptConnections(_)
-            | Job::StoreSharedChecks(_)
             | Job::StoreServedUntil(_)
             | Job::StoreFailedStarts(_)
             | Job::StoreBeaconRecord(_)

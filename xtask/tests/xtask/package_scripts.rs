@@ -232,6 +232,91 @@ fn a_fallback_on_the_guard_is_refused_until_the_file_names_a_fence() {
     host.put("services/standin/enabled", "").assert_refused("cannot use the packet fence");
 }
 
+const PROCESS_CHECK: &str = "[[check]]\nname = \"web\"\nprocess = \"nginx\"\n";
+const NAMESPACE_STEP: &str = "    any-namespace = true\n";
+
+/// `checks.json` as 0.8.0 writes it.
+fn check_states(up: &str) -> String {
+    let state = |name: &str, up: &str| {
+        format!(
+            r#"{{"name":"{name}","up":{up},"serves_last":false,"failures":0,"successes":2,"failure":""}}"#
+        )
+    };
+    format!("[{},{}]\n", state("web", up), state("other", "true"))
+}
+
+#[test]
+fn a_process_that_was_found_only_in_a_container_is_refused() {
+    let host = Host::new("namespace");
+    for (more, up, is_refused) in [
+        ("", "false", false),
+        ("", "null", false),
+        ("any-namespace = true", "true", false),
+        ("any-namespace = false", "true", false),
+        ("invert = true", "true", false),
+        ("invert = true", "false", true),
+        ("", "true", true),
+    ] {
+        host.put("etc/standin/standin.toml", &format!("{PROCESS_CHECK}{more}"));
+        let (succeeds, said) =
+            host.put("run/standin/checks.json", &check_states(up)).run("preinst", "2", &[]);
+        assert_eq!(
+            (!succeeds, said.contains(NAMESPACE_STEP)),
+            (is_refused, is_refused),
+            "{more} {up}: {said}"
+        );
+    }
+    assert!(host.run("preinst", "upgrade", &[("STANDIN_FORCE_UPGRADE", "1")]).0);
+
+    host.put("var/lib/standin/host-processes/nginx", "").assert_accepted();
+    host.put("etc/standin/standin.toml", &PROCESS_CHECK.replace("nginx", "Php_fpm-8.2: é pool"));
+    host.assert_refused("check web finds `Php_fpm-8.2: é pool`");
+    host.put("var/lib/standin/host-processes/Php_fpm-8%2E2%3A%20%C3%A9", "").assert_accepted();
+
+    // A later release keeps no such files.
+    host.put("etc/standin/standin.toml", &PROCESS_CHECK.replace("nginx", "haproxy"));
+    host.put("usr/lib/standin/preinst", "that of another release").assert_accepted();
+}
+
+#[test]
+fn a_process_check_is_found_in_each_spelling() {
+    let host = Host::new("namespace-spellings");
+    host.put("run/standin/checks.json", &check_states("true"));
+    for text in [
+        "\u{feff}[[ check ]]\r\n'process'='nginx' # it's\r\n\"name\"\t= \"\"\"\r\nweb\"\"\"\r\n# any-namespace = true",
+        "check = [{ name = 'other', process = 'a', any-namespace = true }, { name = 'web', process = 'nginx' }]",
+        "[[check]]\nname = 'web'\nprocess = 'nginx'\n[[check]]\nname = 'other'\nprocess = 'a'\nany-namespace = true",
+    ] {
+        host.put("etc/standin/standin.d/a.toml", text).assert_refused("check web finds `nginx`");
+    }
+    for text in [
+        "[[check]]\nname = 'web'\ncommand = 'true' # process = 'nginx'",
+        "[[check]]\nname = 'web'\ncommand = \"\"\"\necho \"\\\"\"\nprocess='nginx'\n\"\"\"",
+        "[[check]]\nname = 'web'\ncommand = '''\necho 'a'\nprocess=nginx\n'''",
+        "[[check]]\n'any-namespace' = true\nname = 'web'\nprocess = 'nginx'",
+        "[[check]]\nname = 'w.b'\nprocess = 'nginx'",
+    ] {
+        host.put("etc/standin/standin.d/a.toml", text).assert_accepted();
+    }
+}
+
+#[test]
+fn a_process_check_without_a_state_is_tried() {
+    let host = Host::new("namespace-stopped");
+    let check = |up: bool| {
+        let checks = format!(r#"{{"checks":[{{"name":"web","result":"a \"}}\" b","up":{up}}}],"#);
+        WITH_KEY.replacen('{', &checks, 1)
+    };
+    host.put("etc/standin/instances/db/standin.toml", PROCESS_CHECK);
+    host.put("services/standin@db/check", &check(true)).assert_accepted();
+    host.put("services/standin@db/enabled", "").assert_refused("standin@db: check web");
+    host.put("services/standin@db/check", &check(false)).assert_accepted();
+    // The daemon runs, but does not list the check.
+    host.put("services/standin@db/running", "").put("run/standin@db/checks.json", "[]");
+    host.put("services/standin@db/check", &check(true)).assert_refused("standin@db: check web");
+    host.put("var/lib/standin/instances/db/host-processes/nginx", "").assert_accepted();
+}
+
 #[test]
 fn only_an_upgrade_of_a_real_host_is_refused() {
     let host = Host::new("guards");

@@ -381,7 +381,7 @@ pub struct AddressConfig {
     /// How long after its arrival its units must be active. With none, systemd's timeouts decide.
     #[cfg_attr(feature = "serde", serde(default))]
     pub start_timeout: Option<Duration>,
-    /// Whether its holder reports a router that does not answer. With none it reports only a route that it has lost.
+    /// Whether its holder reports a missing route or a silent router. With none it does so only if they have worked before.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub watch_router: Option<bool>,
 }
@@ -462,7 +462,7 @@ pub struct CheckConfig {
     pub invert: bool,
     /// When it is a problem that the check is down, if an address names it.
     pub alarm: Alarm,
-    /// The file sets `alarm`. Otherwise, with [`Alarm::AllDown`], the nodes find out whether the check marks a role.
+    /// The file sets `alarm`. Without that and `role`, the check should pass on every node.
     #[cfg_attr(feature = "serde", serde(default))]
     pub alarm_is_explicit: bool,
     /// It should pass on one node only, as for a database's primary.
@@ -489,6 +489,17 @@ impl CheckConfig {
             alarm_is_explicit: false,
             role: false,
         }
+    }
+
+    /// Whether it has neither `role = true` nor an `alarm`.
+    #[must_use]
+    pub fn is_undeclared(&self) -> bool {
+        self.alarm == Alarm::AllDown && !self.alarm_is_explicit && !self.role
+    }
+
+    /// Whether `role` or `alarm` says that it is normal for the check to be down on the standbys of its addresses.
+    pub(crate) fn may_be_down_on_standbys(&self) -> bool {
+        !self.is_undeclared() && self.alarm != Alarm::AnyDown
     }
 }
 

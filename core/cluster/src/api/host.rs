@@ -188,8 +188,6 @@ pub enum Job {
     /// The daemon is about to exit: store this for the next one's
     /// [`Startup::kept_connections`](crate::Startup::kept_connections). It need not survive a reboot.
     StoreKeptConnections(BTreeMap<IpAddr, i64>),
-    /// Store the names of these checks for [`Startup::shared_checks`](crate::Startup::shared_checks). No result.
-    StoreSharedChecks(Vec<String>),
     /// The daemon is about to exit: store this for the next one's [`Startup::served_until`](crate::Startup::served_until), also
     /// across a reboot. No result.
     StoreServedUntil(i64),

@@ -3,7 +3,6 @@
 use core::net::IpAddr;
 
 use super::risks::Risk;
-use super::service_types::ServiceOutage;
 use super::status::{NodeStatus, Problem, Status, Warning};
 
 /// The state of a cluster in one word, from the least urgent to the most.
@@ -22,7 +21,7 @@ pub enum Level {
     Risk,
     /// This node has no quorum, and others have one.
     Unknown,
-    /// Clients get no service at an address, or two hosts serve it.
+    /// Clients get no service at an address, or two devices answer for it.
     Outage,
 }
 
@@ -30,6 +29,10 @@ impl Status {
     /// How urgent this state is.
     #[must_use]
     pub fn level(&self) -> Level {
+        if self.is_split() || self.duplicates().next().is_some() {
+            return Level::Outage;
+        }
+
         if self.unserved().next().is_some() {
             let others_may_serve =
                 self.majority == Some(false) && !self.knows_holders() && self.others_have_quorum();
@@ -41,7 +44,7 @@ impl Status {
             return if self.unavailable().next().is_some() { Level::Starting } else { Level::Healthy };
         }
 
-        if self.is_split() || self.without_service().next().is_some() {
+        if self.without_service().next().is_some() {
             Level::Outage
         } else if self.is_only_maintenance(&risks) {
             Level::Maintenance
@@ -56,12 +59,17 @@ impl Status {
         self.warnings.iter().any(|warning| matches!(warning, Warning::SplitBrain { .. }))
     }
 
-    /// The served addresses whose service has failed, or has been starting for too long.
+    /// The served addresses for which another device answers too.
+    pub fn duplicates(&self) -> impl Iterator<Item = IpAddr> {
+        self.warnings.iter().filter_map(|warning| {
+            let Warning::OtherHolder { address, .. } = warning else { return None };
+            Some(*address)
+        })
+    }
+
+    /// The served addresses that [lack their service](super::status::AddressStatus::lacks_service).
     pub fn without_service(&self) -> impl Iterator<Item = IpAddr> {
-        self.addresses
-            .iter()
-            .filter(|entry| entry.service_outage.as_ref().is_some_and(ServiceOutage::is_problem))
-            .map(|entry| entry.address)
+        self.addresses.iter().filter(|entry| entry.lacks_service()).map(|entry| entry.address)
     }
 
     /// Whether a node without a quorum has evidence that others serve. `quorum_lost` alone does not tell, because not every
@@ -94,8 +102,9 @@ impl NodeStatus {
         let all_are_planned = self.problems.iter().all(|problem| {
             matches!(problem, Problem::Drained { .. } | Problem::Stopped | Problem::ShuttingDown)
         });
+        let is_shut_down = self.shut_down_unix_micros.is_some() && !self.back_without_daemon;
 
-        self.shut_down_unix_micros.is_some() || (!self.problems.is_empty() && all_are_planned)
+        is_shut_down || (!self.problems.is_empty() && all_are_planned)
     }
 
     /// Whether it has a lease, or is one for which other nodes stand back.
@@ -165,6 +174,15 @@ mod tests {
     fn split_brain_is_an_outage() {
         let mut status = pair();
         status.warnings.push(Warning::SplitBrain { holder: [10, 0, 0, 2].into(), addresses: vec![] });
+
+        assert_eq!(status.level(), Level::Outage);
+    }
+
+    #[test]
+    fn a_duplicate_address_is_an_outage() {
+        let mut status = pair();
+        let (address, node) = (status.addresses[0].address, status.nodes[0].name());
+        status.warnings.push(Warning::OtherHolder { address, mac: "02:00:00:00:00:01".into(), node });
 
         assert_eq!(status.level(), Level::Outage);
     }

@@ -169,8 +169,8 @@ problems! {
         "node_list_not_stored" NodeListNotStored {
             /// That node.
             node: NodeName,
-        } => "node {node} cannot write {}/nodes, which blocks changes of `nodes`: see its log, and \
-            free space there", reader.state_directory();
+        } => "node {node} cannot write the node list to its state directory, which blocks changes of `nodes`: see its \
+            log, and free space there";
         /// An operator has forced a quorum, and not all lost nodes have rejoined or been removed.
         "quorum_forced" QuorumForced {
             /// Those nodes.
@@ -274,7 +274,7 @@ problems! {
             /// The timing in use.
             active_ms: u32,
         } => "this node uses a `timing` of {active_ms} ms instead of {configured_ms} ms: every node needs this release, \
-            that timing, and a writable /var/lib/standin";
+            that timing, and a writable state directory";
         /// A check that addresses name is up on no node.
         "check_down_everywhere" CheckDownEverywhere {
             /// The check.
@@ -283,8 +283,8 @@ problems! {
             addresses: Vec<IpAddr>,
         } => "check {check}, used by {}, is up on no node: repair the service that it tests",
             summarise(addresses.iter().copied()).unwrap_or_default();
-        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node. Or it has no `alarm`, marks
-        /// no role, and is down on the node that serves its address.
+        /// A check that addresses name, and that has `alarm = "any-down"`, is down on a node. Or it has neither `alarm`
+        /// nor `role`, and is down on the node that serves its address.
         "check_down" CheckDown {
             /// The check.
             check: String,

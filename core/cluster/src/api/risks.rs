@@ -94,8 +94,8 @@ problems! {
             node: NodeName,
             /// The unit.
             unit: String,
-        } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it there, and \
-            see {}", reader.command("check");
+        } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it, and \
+            see `standin check` there";
         /// A node's state directory cannot be written.
         "cannot_store" CannotStore {
             /// That node.
@@ -129,7 +129,7 @@ problems! {
             seconds: u32,
         } => "node {node} has had no route from {} to other networks for {}",
             summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
-        /// The first router has not answered addresses with `watch-router = true` for 30 s.
+        /// The first router has not answered addresses for 30 s, although it did before, or they have `watch-router = true`.
         "router_silent" RouterSilent {
             /// Their holder.
             node: NodeName,

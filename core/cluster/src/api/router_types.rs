@@ -14,6 +14,9 @@ pub struct RouteQuery {
     pub interface: String,
     /// Whether to send a ping that ends at the first router.
     pub pings: bool,
+    /// Whether to ping from the host's own address too. If neither is answered, the finding is that of the lookup alone.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub compares: bool,
 }
 
 /// The answer to a [`RouteQuery`].
@@ -25,7 +28,7 @@ pub enum RouteFinding {
     Unknown,
     /// There is no route from the address to other networks.
     NoRoute,
-    /// There is one, and no ping was sent.
+    /// There is one, and no ping was sent, or its silence proves nothing.
     Route,
     /// The same, but the route leaves by another link than the address's.
     RouteElsewhere,
@@ -33,6 +36,8 @@ pub enum RouteFinding {
     Answered(Option<IpAddr>),
     /// It has not.
     Silent(Option<IpAddr>),
+    /// The same, and the route leaves by another link than the address's.
+    SilentElsewhere(Option<IpAddr>),
 }
 
 /// What the holder of an address knows of the way to clients in other networks.
@@ -55,7 +60,7 @@ pub struct RouterStatus {
 pub enum RouterState {
     /// The router has answered the last ping.
     Answers,
-    /// There is a route, and its loss would be reported.
+    /// There is a route, and its loss would be reported. The router has never answered, or is not asked.
     RouteWatched,
     /// The same, although the router should be asked: the ping could not be sent.
     NotSent,
@@ -85,7 +90,7 @@ impl fmt::Display for RouterState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Answers => "router answers",
-            Self::RouteWatched => "route watched; router not asked",
+            Self::RouteWatched => "route watched; router has not answered yet, or is not asked",
             Self::NotSent => "route watched; router not asked, because the ping cannot be sent",
             Self::TooMany => {
                 "route watched; router not asked, because only 20 addresses of a host send pings"

@@ -148,6 +148,12 @@ pub struct ServiceStatus {
 }
 
 impl ServiceStatus {
+    /// Whether it has failed lately.
+    #[must_use]
+    pub fn has_failed(&self) -> bool {
+        self.problem.is_some() && !self.is_slow_to_stop()
+    }
+
     /// Whether its problem is no failure, but a stop that still goes on.
     #[must_use]
     pub fn is_slow_to_stop(&self) -> bool {

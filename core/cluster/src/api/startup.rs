@@ -49,10 +49,6 @@ pub struct Startup {
     /// may stay, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default))]
     pub kept_connections: BTreeMap<IpAddr, i64>,
-    /// What [`Job::StoreSharedChecks`](crate::Job::StoreSharedChecks) has stored, without the checks whose probe has changed
-    /// since. They have passed on several nodes at once, so they mark no role.
-    #[cfg_attr(feature = "serde", serde(default))]
-    pub shared_checks: Vec<String>,
     /// What the last daemon has stored by [`Job::StoreServedUntil`](crate::Job::StoreServedUntil), if it has exited in good order:
     /// until when it knew its addresses to be served, in microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -145,7 +141,6 @@ impl Startup {
             last_holders,
             last_servers: BTreeMap::new(),
             kept_connections: BTreeMap::new(),
-            shared_checks: Vec::new(),
             served_until: None,
             failed_starts: Vec::new(),
             cluster_started: None,

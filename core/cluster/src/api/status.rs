@@ -150,9 +150,13 @@ pub struct NodeStatus {
     /// When that drain began, in microseconds since 1970 by that node's clock.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub drained_since_unix_micros: Option<i64>,
-    /// If it is down after a graceful shutdown: when it was last heard, in microseconds since 1970.
+    /// If it is down after a graceful shutdown, and nothing shows that a daemon runs there again: when it was last heard, in
+    /// microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub shut_down_unix_micros: Option<i64>,
+    /// Since that shutdown its host was away, as in a reboot, and has been back for a minute without a daemon.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub back_without_daemon: bool,
     /// Why its daemon would not return to the cluster after a restart or a reboot.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub cannot_restart: Option<Private>,
@@ -198,6 +202,7 @@ impl NodeStatus {
             drain_persists: false,
             drained_since_unix_micros: None,
             shut_down_unix_micros: None,
+            back_without_daemon: false,
             cannot_restart: None,
             cannot_store: None,
             recorder_stopped: None,
@@ -290,12 +295,10 @@ pub struct AddressStatus {
     /// The state of its claim, if it has one.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub claim: Option<ClaimStatus>,
-    /// One of its checks marks a role, such as a primary: another node can take over only once it has that role.
+    /// One of its checks has `role = true`, or an `alarm` that lets it be down on the standbys. Another node can take over
+    /// only once that check passes there.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
     pub follows_role: bool,
-    /// Its required checks that are down on a node, and of which the nodes have guessed whether they mark a role.
-    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
-    pub guessed_checks: Vec<String>,
     /// Its required and weighted checks that are down, except those that mark a role and can run.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub failing_checks: Vec<FailingCheck>,
@@ -330,6 +333,9 @@ pub struct FailingCheck {
     pub node: NodeName,
     /// The check's name.
     pub check: String,
+    /// It passes on exactly one node and has no `alarm`, so the file may only lack `role = true`.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub may_be_role: bool,
 }
 
 /// How much a node is preferred for an address.
@@ -361,7 +367,6 @@ impl AddressStatus {
             scores: Vec::new(),
             claim: None,
             follows_role: false,
-            guessed_checks: Vec::new(),
             failing_checks: Vec::new(),
             recent_failovers: 0,
             recent_failure: None,
@@ -377,6 +382,15 @@ impl AddressStatus {
     #[must_use]
     pub const fn is_available(&self) -> bool {
         self.node.is_some() && self.service_outage.is_none()
+    }
+
+    /// Whether it has a holder, but its service has failed or has been starting for too long. A start has no grace
+    /// after a failure on any node.
+    #[must_use]
+    pub fn lacks_service(&self) -> bool {
+        self.service_outage
+            .as_ref()
+            .is_some_and(|outage| outage.is_problem() || self.services.iter().any(ServiceStatus::has_failed))
     }
 
     /// Whether its [`nodes`](Self::nodes) leave it to a node.

@@ -6,7 +6,7 @@
 //!
 //! If peers do not answer, the node waits for 1 to 9 s and then relies on their heartbeats. A trial covers each check
 //! that is new, renamed, or has another test, `invert` or `timeout`. A changed check that was down still needs
-//! `up-after` successes, and a new `any-namespace = false` counts only after the reload.
+//! `up-after` successes.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -135,12 +135,6 @@ impl Criteria {
         self.groups.iter().filter(names).flat_map(|group| group.addresses.iter().copied()).collect()
     }
 
-    /// Whether a group names a check, and passes a `test` that all its addresses share.
-    pub(crate) fn any_group_with(&self, check: &str, test: impl Fn(IpAddr) -> bool) -> bool {
-        let names = |group: &&Group| group.required.contains(check) || group.weights.contains_key(check);
-        self.groups.iter().filter(names).filter_map(|group| group.addresses.first()).any(|first| test(*first))
-    }
-
     /// What a node reports of the checks that addresses name, given whether each is `up`.
     pub(crate) fn results(&self, up: impl Fn(&str) -> Option<bool>) -> CheckResults {
         self.checks.keys().filter_map(|name| Some((digest(name.as_bytes()), up(name)?))).collect()

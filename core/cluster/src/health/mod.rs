@@ -13,7 +13,6 @@ use self::checks::{Checks, FirstRuns};
 use self::criteria::Criteria;
 use self::roles::Roles;
 use crate::api::host::CommandEnd;
-use crate::api::startup::Startup;
 use crate::changes::Changed;
 use crate::context::Context;
 use crate::settings::Settings;
@@ -30,10 +29,6 @@ pub(crate) struct HealthChecks {
 }
 
 impl HealthChecks {
-    pub(crate) fn new(startup: &Startup) -> Self {
-        Self { roles: Roles::resume(startup.shared_checks.clone()), ..Self::default() }
-    }
-
     /// Follows the configuration. No check is started on a node that `is_exiting`.
     pub(crate) fn configure(
         &mut self,
@@ -110,11 +105,9 @@ impl HealthChecks {
     }
 
     #[inline]
-    /// Compares the results of all nodes, to find out which checks mark a role.
-    pub(crate) fn poll_roles(&mut self, cx: &mut Context<'_>, settings: &Settings, peers: &Peers) -> Changed {
-        let changed = self.roles.poll(cx.now, &self.checks, settings, peers);
-        self.roles.store(cx);
-        changed
+    /// Compares the results of all nodes for the checks that mark a role.
+    pub(crate) fn poll_roles(&mut self, now: Instant, settings: &Settings, peers: &Peers) -> Changed {
+        self.roles.poll(now, &self.checks, settings, peers)
     }
 
     pub(crate) const fn roles(&self) -> &Roles {

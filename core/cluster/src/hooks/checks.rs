@@ -6,7 +6,6 @@ use alloc::string::String;
 
 use standin_base::reader::Reader;
 
-use crate::addresses::Addresses;
 use crate::api::service_types::RemarkKind;
 use crate::api::status::CheckStatus;
 use crate::health::HealthChecks;
@@ -21,17 +20,13 @@ pub(super) struct ReportedChecks(BTreeSet<String>);
 
 impl ReportedChecks {
     /// The next event that is owed: the hook, the check and the reason.
-    pub(super) fn next(
-        &mut self,
-        health: &HealthChecks,
-        addresses: &Addresses,
-    ) -> Option<(&'static str, String, String)> {
+    pub(super) fn next(&mut self, health: &HealthChecks) -> Option<(&'static str, String, String)> {
         self.0.retain(|name| health.checks().statuses().any(|check| check.name == *name));
         for CheckStatus { name, up, failure, .. } in health.checks().statuses() {
             if *up == Some(true) && self.0.remove(name) {
                 return Some((UP, name.clone(), format!("check {name} is up")));
             }
-            if *up == Some(false) && !self.0.contains(name) && is_failure(name, health, addresses) {
+            if *up == Some(false) && !self.0.contains(name) && is_failure(name, health) {
                 self.0.insert(name.clone());
                 let reason = format!("check {name} is down{}", failure.after_colon(Reader::OPERATOR));
                 return Some((DOWN, name.clone(), reason));
@@ -42,11 +37,7 @@ impl ReportedChecks {
 }
 
 /// Whether the status counts it as a failure that this check is down. A role's check is down on every standby.
-fn is_failure(check: &str, health: &HealthChecks, addresses: &Addresses) -> bool {
-    let marks_role = |has_units| health.roles().marks_role(check, has_units);
-    let has_units =
-        || health.criteria().any_group_with(check, |address| addresses.services().has_units(address));
-    !marks_role(false)
-        || !marks_role(true) && has_units()
+fn is_failure(check: &str, health: &HealthChecks) -> bool {
+    !health.roles().may_be_down_on_standbys(check)
         || health.checks().remarks().any(|it| it.kind == RemarkKind::CannotRun && it.name == check)
 }

@@ -106,11 +106,7 @@ impl StoredDrain {
         if !self.mark.is_writing() {
             transport.reply(cx, requester, Ok(()));
         } else if self.waiting.len() >= WAITING_MAX {
-            transport.reply(
-                cx,
-                requester,
-                Err(failure(requester, persists, "too many requests are waiting", reader)),
-            );
+            transport.reply(cx, requester, Err(failure(persists, "too many requests are waiting", reader)));
         } else {
             self.waiting.push((requester, persists, cx.now + WRITE_TIMEOUT));
         }
@@ -201,7 +197,7 @@ impl MaintenanceState {
         }
         for (requester, persists, _) in core::mem::take(&mut self.stored_drain.waiting) {
             let result = match result {
-                Err(error) => Err(failure(requester, persists, &format!("{error}"), reader)),
+                Err(error) => Err(failure(persists, &format!("{error}"), reader)),
                 Ok(()) if persists == self.stored_drain.is_set() => Ok(()),
                 Ok(()) => Err("a later `drain` or `undrain` has overridden it".into()),
             };
@@ -225,14 +221,12 @@ impl MaintenanceState {
         let late: Vec<_> = self.stored_drain.waiting.extract_if(.., |(.., until)| cx.now >= *until).collect();
         for (requester, persists, _) in late {
             let why = format!("no answer from the disk within {WRITE_TIMEOUT}");
-            transport.reply(cx, requester, Err(failure(requester, persists, &why, reader)));
+            transport.reply(cx, requester, Err(failure(persists, &why, reader)));
         }
     }
 }
 
-fn failure(requester: Requester, persists: bool, why: &str, reader: Reader<'_>) -> String {
-    // Only a client on this host has named the instance.
-    let reader = if matches!(requester, Requester::Client(_)) { reader } else { Reader::OPERATOR };
+fn failure(persists: bool, why: &str, reader: Reader<'_>) -> String {
     let directory = reader.state_directory();
 
     if persists {

@@ -88,7 +88,7 @@ impl Node {
             transport: Transport::new(listeners, startup.port, incarnation),
             quorum,
             pace,
-            health: HealthChecks::new(startup),
+            health: HealthChecks::default(),
             addresses,
             beacons: Beacons::new(startup, incarnation),
             clients: Clients::new(own, incarnation),

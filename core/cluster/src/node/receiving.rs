@@ -40,6 +40,7 @@ impl Node {
             Event::Redialled(peer) => _ = self.transport.send(cx, peer, &self.details_message(cx.now)),
             Event::Received(remote, message) => self.message_received(cx, remote, message),
             Event::Undecodable(at, error) => cx.notice(Notice::FrameRefused { node: number(at), at, error }),
+            Event::HostChanged => self.changes.record(Changed::STATUS),
             Event::Closed(remote) => self.stream_closed(cx.now, remote),
             Event::Unreadable(remote, sign) => self.sign_received(cx, remote, sign),
             Event::Unreachable(at, since, why) => {
@@ -58,6 +59,7 @@ impl Node {
                 self.changes.record(Changed::OFFERS.when(self.addresses.follows_peers()));
                 self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
                 self.moves.details_received(cx.now, &overview!(self));
+                self.router_watch.details_received(from, &self.settings, &self.peers);
             }
             wire::Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);

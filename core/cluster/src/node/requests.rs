@@ -400,9 +400,9 @@ impl Node {
         }
         self.changes.record(Changed::STATE.when(!forgets_all));
         if forgets_all {
-            self.router_watch.forget_routes();
+            self.router_watch.forget();
         }
-        self.changes.record(self.router_watch.reloaded(cx.now, &self.settings, &self.addresses));
+        self.changes.record(self.router_watch.reloaded(cx.now, &self.settings, &self.addresses, &self.peers));
     }
 
     /// Completes the active configuration.

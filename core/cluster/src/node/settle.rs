@@ -206,8 +206,8 @@ impl Node {
         self.poll_hooks(cx);
         self.changes.record(self.transport.poll_blocked(cx, &self.settings, &self.peers));
         if !self.shutdown.has_begun() {
-            self.changes.record(self.health.poll_roles(cx, &self.settings, &self.peers));
-            self.hooks.follow_checks(cx, &self.settings.config.hooks, &self.health, &self.addresses);
+            self.changes.record(self.health.poll_roles(cx.now, &self.settings, &self.peers));
+            self.hooks.follow_checks(cx, &self.settings.config.hooks, &self.health);
             self.changes.record(self.router_watch.poll(cx, &self.settings, &self.addresses));
         }
         self.alerts.poll_check_alarms(cx, &overview!(self));

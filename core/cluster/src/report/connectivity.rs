@@ -51,6 +51,39 @@ impl Overview<'_> {
         status.warnings.extend(self.running_but_silent(now, status, transport));
     }
 
+    /// Corrects the nodes that were shut down by what has been seen of them since.
+    pub(super) fn review_shutdowns(&self, now: Instant, status: &mut Status, transport: &Transport) {
+        for index in 0..status.nodes.len() {
+            let node = &status.nodes[index];
+            if node.shut_down_unix_micros.is_none() {
+                continue;
+            }
+
+            // Only a pair's beacons tell a running daemon from the last replies of one that has stopped.
+            let sends_beacons = status.protected.is_some()
+                && node.votes
+                && status.beacons.iter().any(|link| link.reaches.contains(&node.number));
+            let runs_again = status.has_wrong_key(node)
+                || sends_beacons
+                || accepts_connections(now, node.address, transport)
+                || self.is_heard_elsewhere(node.address);
+
+            let node = &mut status.nodes[index];
+            if runs_again {
+                node.shut_down_unix_micros = None;
+            } else {
+                node.back_without_daemon = transport.streams().is_back_without_daemon(node.address);
+            }
+        }
+    }
+
+    /// Whether another node still hears one that is silent here.
+    fn is_heard_elsewhere(&self, at: IpAddr) -> bool {
+        self.peers
+            .get(at)
+            .is_some_and(|silent| self.peers.iter().any(|(_, peer)| peer.up && peer.still_hears(silent)))
+    }
+
     /// One warning for each node that gets nothing of others by TCP, although connections are open and heartbeats pass.
     fn stalled_streams(&self, views: &[View<'_>], unheard: &Unheard, transport: &Transport) -> Vec<Warning> {
         let of_peers = self.peers.iter().map(|(_, peer)| (peer.member, peer.stalled_to.as_slice()));
@@ -80,24 +113,23 @@ impl Overview<'_> {
         let is_lost = |node: &&NodeStatus| node.problems == [Problem::Lost] && !status.has_wrong_key(node);
         let lost: Vec<_> = status.nodes.iter().filter(is_lost).collect();
         if lost.len() + 1 == status.nodes.len() {
-            let accepts = |at: &IpAddr| {
-                streams.open_since(*at).is_some_and(|since| now.since(since) >= ANSWERED_WITHIN)
-            };
+            let accepts = |at: &IpAddr| accepts_connections(now, *at, transport);
             let accepting: Vec<_> = lost.iter().map(|node| node.address).filter(accepts).collect();
             // The kernel of a frozen daemon accepts connections too, and keeps those that the daemon has dialled.
             let is_blocked = accepting.len() > 1 || accepting.iter().any(|at| !streams.has_incoming(*at));
             return is_blocked.then_some(Warning::NothingArrives { port }).into_iter().collect();
         }
         let heard_elsewhere = |node: &NodeStatus| {
-            let (silent, nodes) =
-                (self.peers.get(node.address)?, [status.node(status.this_node)?.name(), node.name()]);
-            self.peers
-                .iter()
-                .any(|(_, peer)| peer.up && peer.still_hears(silent))
-                .then_some(Warning::Disconnected { nodes, port })
+            let nodes = [status.node(status.this_node)?.name(), node.name()];
+            self.is_heard_elsewhere(node.address).then_some(Warning::Disconnected { nodes, port })
         };
         lost.into_iter().filter_map(heard_elsewhere).collect()
     }
+}
+
+/// Whether a connection to a node has been open for so long that its heartbeats should have arrived.
+fn accepts_connections(now: Instant, at: IpAddr, transport: &Transport) -> bool {
+    transport.streams().open_since(at).is_some_and(|since| now.since(since) >= ANSWERED_WITHIN)
 }
 
 fn is_cut(unheard: &Unheard, one: &NodeName, other: &NodeName) -> bool {

@@ -1,5 +1,7 @@
 //! The state and the details that this node sends to its peers.
 
+use alloc::vec::Vec;
+
 use standin_base::time::{Duration, Instant};
 use standin_leases::membership::nodes_digest;
 
@@ -69,7 +71,7 @@ impl Overview<'_> {
             router_watch: router_watch.into(),
             withdrawn: self.quorum.lately_withdrawn().iter().copied().collect(),
             blocked_streams: transport.blocked_streams().into(),
-            shared_checks: self.health.roles().shared().cloned().collect(),
+            shared_checks: Vec::new(),
             redials: true,
             unplaced: self.addresses.local().unplaced().collect(),
             readded: self.addresses.local().readded().collect(),

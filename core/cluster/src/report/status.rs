@@ -97,6 +97,7 @@ impl Overview<'_> {
         self.beacons.add_to_status(now, &mut status, self.settings, self.peers);
         add_client_links(&mut status, &views);
         self.add_connectivity(now, &mut status, &views, transport);
+        self.review_shutdowns(now, &mut status, transport);
         transport.add_paths(
             &mut status,
             views.iter().filter_map(|view| Some((view.name.address, view.details()?))),
@@ -182,22 +183,21 @@ impl Overview<'_> {
         for check in
             group.required.iter().chain(group.weights.keys().filter(|check| !group.required.contains(*check)))
         {
-            let has_units = self.addresses.services().has_units(status.address);
-            let is_role = self.health.roles().marks_role(check, has_units);
-            let down = || views.iter().filter(|view| result_of(&view.lists.checks, check) == Some(false));
-            let failing = down().filter(|view| !is_role || view.cannot_run(check));
-            status
-                .failing_checks
-                .extend(failing.map(|view| FailingCheck { node: view.name, check: check.clone() }));
-            status.follows_role |= is_role;
-            let is_required = group.required.contains(check);
-            if is_required
-                && self.health.roles().is_guessed(check)
-                && !has_units
-                && down().any(|view| !view.cannot_run(check))
-            {
-                status.guessed_checks.push(check.clone());
+            let is_role = self.health.roles().may_be_down_on_standbys(check);
+            let with_result =
+                |up| views.iter().filter(move |view| result_of(&view.lists.checks, check) == Some(up));
+            // A check of the units also passes on one node only, but needs `only-on-holder`.
+            let may_be_role = self.health.roles().is_undeclared(check)
+                && with_result(true).count() == 1
+                && !self.addresses.services().has_units(status.address);
+            for view in with_result(false).filter(|view| !is_role || view.cannot_run(check)) {
+                status.failing_checks.push(FailingCheck {
+                    node: view.name,
+                    check: check.clone(),
+                    may_be_role: may_be_role && !view.cannot_run(check),
+                });
             }
+            status.follows_role |= is_role;
         }
         for View { name, leased, state, lists, .. } in views.iter().filter(|view| !view.state.witness) {
             if *leased && state.flags.is_empty() && !state.stopping && group.failing(&lists.checks).is_some()

@@ -102,7 +102,7 @@ impl Overview<'_> {
         };
         let services = self
             .checks_with(Alarm::AllDown)
-            .filter(|check| self.health.roles().is_detected_service(check) && !passes_nowhere(views, check));
+            .filter(|check| self.health.roles().is_undeclared(check) && !passes_nowhere(views, check));
         let on_any_node = self.checks_with(Alarm::AnyDown).map(|check| (check, true));
         for (check, on_any_node) in on_any_node.chain(services.map(|check| (check, false))) {
             let down = views.iter().filter(|view| {

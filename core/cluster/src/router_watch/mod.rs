@@ -3,8 +3,10 @@
 //! It only reports. A host cannot know where the clients are, so a move could take a working address away. Therefore only
 //! `node` may use this module, and the other nodes get its findings as bytes that only `reports` can read.
 //!
-//! Each holder judges itself alone, since working hosts differ in their routes.
+//! Each holder judges itself, since working hosts differ in their routes. From the others it learns only which router has
+//! answered them.
 
+mod answers;
 pub(crate) mod reports;
 #[cfg(test)]
 mod tests;
@@ -12,11 +14,13 @@ mod tests;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
 use standin_base::time::{Duration, Instant};
 
+use self::answers::Answers;
 use self::reports::Report;
 use crate::addresses::Addresses;
 use crate::api::host::Job;
@@ -25,12 +29,13 @@ use crate::api::router_types::{RouteFinding, RouteQuery, RouterState};
 use crate::changes::Changed;
 use crate::context::{Context, Purpose};
 use crate::settings::Settings;
+use crate::transport::peers::Peers;
 
 /// Never shorten this: a Linux router without a route stops answering pings that come every second.
 const EVERY: Duration = Duration::from_millis(2_500);
 /// So many misses in a row are a risk.
 const MISSES: u32 = 12;
-/// With the option unset, a route is expected once it has lasted this long.
+/// With the option unset, a route is expected once it has lasted this long, and so are answers by any route.
 const LASTING: Duration = Duration::from_secs(30);
 /// The most addresses that send pings, since routers limit their answers.
 const PINGS_MAX: usize = 20;
@@ -46,11 +51,16 @@ pub(crate) struct RouterWatch {
     revision: u64,
     /// The addresses that have had a lasting route here since the configuration was loaded, even if they have left.
     routed: BTreeSet<IpAddr>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    answers: Answers,
     /// When the next round begins; none while nothing is watched.
     due: Option<Instant>,
     rounds: usize,
     /// The queries of the round that is under way.
     running: Option<Vec<IpAddr>>,
+    /// Those of them that compare with the host's own address.
+    #[cfg_attr(feature = "serde", serde(default))]
+    comparing: BTreeSet<IpAddr>,
     /// The next round looks up every address.
     looks_up_all: bool,
     /// What the other nodes are told.
@@ -60,8 +70,9 @@ pub(crate) struct RouterWatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 enum Mode {
-    /// The option is unset.
-    LostRoute,
+    /// The option is unset: only what has worked before is missed.
+    #[cfg_attr(feature = "serde", serde(alias = "LostRoute"))]
+    Losses,
     /// It is true.
     Router,
     /// It is false, or the address is link-local.
@@ -75,27 +86,64 @@ struct Watched {
     pings: bool,
     /// It stands for the rounds that skip this address.
     finding: Option<RouteFinding>,
-    /// Since when there has been a route by the address's own link.
+    /// Since when there has been a route by the address's own link, or to a router that answers.
     route_since: Option<Instant>,
+    /// The router that has answered last, and when it first did.
+    #[cfg_attr(feature = "serde", serde(default))]
+    answered_since: Option<(Option<IpAddr>, Instant)>,
+    /// Its ping came after one that the same router has answered, so a rate limit would explain a silence.
+    #[cfg_attr(feature = "serde", serde(default))]
+    may_be_limited: bool,
     /// The misses in a row, and when the first was.
     misses: Option<(u32, Instant)>,
 }
 
 impl Watched {
     const fn new(mode: Mode) -> Self {
-        Self { mode, pings: false, finding: None, route_since: None, misses: None }
+        Self {
+            mode,
+            pings: false,
+            finding: None,
+            route_since: None,
+            answered_since: None,
+            may_be_limited: false,
+            misses: None,
+        }
+    }
+
+    /// Notes an answer. Returns whether that router's answers have lasted.
+    fn answered(&mut self, now: Instant, router: Option<IpAddr>) -> bool {
+        let first = self.answered_since.filter(|(before, _)| *before == router).unwrap_or((router, now));
+        self.answered_since = Some(first);
+        now.since(first.1) >= LASTING
+    }
+
+    /// Whether its last ping is unanswered, and should not be.
+    fn lacks_answer(&self, address: IpAddr, answers: &Answers) -> bool {
+        matches!(self.finding, Some(RouteFinding::Silent(router) | RouteFinding::SilentElsewhere(router))
+            if self.mode == Mode::Router || answers.are_expected(address, router))
+    }
+
+    /// Whether its next silence would count only if the router answers the host's own address.
+    fn compares(&self, address: IpAddr, answers: &Answers) -> bool {
+        let has_own_evidence =
+            matches!(self.finding, Some(RouteFinding::Answered(_))) || self.lacks_answer(address, answers);
+        self.pings && self.mode == Mode::Losses && !has_own_evidence && answers.are_hearsay(address)
     }
 
     /// Counts a round. Returns whether its route has lasted.
-    fn count(&mut self, now: Instant, was_routed: bool) -> bool {
+    fn count(&mut self, now: Instant, was_routed: bool, lacks_answer: bool) -> bool {
         let is_miss = match self.finding {
             Some(RouteFinding::NoRoute) => self.mode == Mode::Router || was_routed,
-            Some(RouteFinding::Silent(_)) => true,
-            _ => false,
+            _ => lacks_answer && (!self.may_be_limited || self.is_risk()),
         };
         let (count, since) = self.misses.unwrap_or((0, now));
         self.misses = is_miss.then_some((count.saturating_add(1), since));
-        let has_route = self.mode == Mode::LostRoute && self.finding == Some(RouteFinding::Route);
+        let has_route = self.mode == Mode::Losses
+            && matches!(
+                self.finding,
+                Some(RouteFinding::Route | RouteFinding::Answered(_) | RouteFinding::Silent(_))
+            );
         self.route_since = self.route_since.or(Some(now)).filter(|_| has_route);
         self.route_since.is_some_and(|since| now.since(since) >= LASTING)
     }
@@ -105,7 +153,7 @@ impl Watched {
     }
 
     /// None until the first lookup.
-    fn report(&self, address: IpAddr, was_routed: bool) -> Option<Report> {
+    fn report(&self, address: IpAddr, was_routed: bool, lacks_answer: bool) -> Option<Report> {
         let plain = |state| Report { state, router: None, since: None };
         if self.mode == Mode::Off {
             return Some(plain(if is_link_local(address) {
@@ -119,20 +167,22 @@ impl Watched {
             router,
             since: self.misses.map(|(_, since)| since.0),
         };
+        let route = |otherwise| plain(if was_routed { RouterState::RouteWatched } else { otherwise });
         Some(match self.finding? {
             RouteFinding::Unknown => plain(RouterState::Unknown),
             RouteFinding::Answered(router) => Report { router, ..plain(RouterState::Answers) },
-            RouteFinding::Silent(router) => missing(RouterState::RouterSilent, router),
+            RouteFinding::Silent(router) | RouteFinding::SilentElsewhere(router) if lacks_answer => {
+                missing(RouterState::RouterSilent, router)
+            }
+            RouteFinding::Silent(router) => Report { router, ..route(RouterState::NewRoute) },
+            RouteFinding::SilentElsewhere(router) => Report { router, ..route(RouterState::OtherInterface) },
             RouteFinding::NoRoute if self.misses.is_some() => missing(RouterState::NoRoute, None),
             RouteFinding::NoRoute => plain(RouterState::NeverRouted),
             RouteFinding::Route | RouteFinding::RouteElsewhere if self.mode == Mode::Router => {
                 plain(if self.pings { RouterState::NotSent } else { RouterState::TooMany })
             }
-            RouteFinding::Route | RouteFinding::RouteElsewhere if was_routed => {
-                plain(RouterState::RouteWatched)
-            }
-            RouteFinding::Route => plain(RouterState::NewRoute),
-            RouteFinding::RouteElsewhere => plain(RouterState::OtherInterface),
+            RouteFinding::Route => route(RouterState::NewRoute),
+            RouteFinding::RouteElsewhere => route(RouterState::OtherInterface),
         })
     }
 }
@@ -142,7 +192,7 @@ fn mode_of(settings: &Settings, address: IpAddr) -> Option<Mode> {
     let option = settings.address_of(settings.endpoint.ip(), address)?.watch_router;
     let mode = match option {
         _ if is_link_local(address) => Mode::Off,
-        None => Mode::LostRoute,
+        None => Mode::Losses,
         Some(true) => Mode::Router,
         Some(false) => Mode::Off,
     };
@@ -173,15 +223,31 @@ impl RouterWatch {
     }
 
     /// Follows the file.
-    pub(crate) fn reloaded(&mut self, now: Instant, settings: &Settings, addresses: &Addresses) -> Changed {
+    pub(crate) fn reloaded(
+        &mut self,
+        now: Instant,
+        settings: &Settings,
+        addresses: &Addresses,
+        peers: &Peers,
+    ) -> Changed {
+        for (at, _) in peers.iter().filter(|(_, peer)| peer.up) {
+            self.details_received(at, settings, peers);
+        }
         self.follow(now, settings, addresses.local().held().map(|place| place.address))
     }
 
-    /// Forgets which routes are expected, so that an operator can accept the removal of one.
-    pub(crate) fn forget_routes(&mut self) {
-        self.routed.clear();
-        for one in self.served.values_mut().filter(|one| one.mode == Mode::LostRoute) {
-            (one.route_since, one.misses) = (None, None);
+    /// Remembers which routers answer another node. Its details drop an address before that arrives here.
+    pub(crate) fn details_received(&mut self, from: IpAddr, settings: &Settings, peers: &Peers) {
+        if let Some((details, _)) = peers.get(from).and_then(|peer| peer.details.as_ref()) {
+            self.answers.learn(&details.router_watch, |address| mode_of(settings, address).is_some());
+        }
+    }
+
+    /// Forgets which routes and answers are expected, so that an operator can accept their end.
+    pub(crate) fn forget(&mut self) {
+        (self.routed, self.answers) = Default::default();
+        for one in self.served.values_mut().filter(|one| one.mode == Mode::Losses) {
+            (one.route_since, one.answered_since, one.misses) = (None, None, None);
         }
     }
 
@@ -191,8 +257,11 @@ impl RouterWatch {
             let known = before.remove(&address).filter(|one| one.mode == mode);
             self.served.insert(address, known.unwrap_or(Watched::new(mode)));
         }
-        for (at, one) in self.served.values_mut().filter(|one| one.mode == Mode::Router).enumerate() {
-            one.pings = at < PINGS_MAX;
+        let mut left = PINGS_MAX;
+        for mode in [Mode::Router, Mode::Losses] {
+            for one in self.served.values_mut().filter(|one| one.mode == mode) {
+                (one.pings, left) = (left > 0, left.saturating_sub(1));
+            }
         }
         // The first round leaves time for the routes that follow an address.
         let is_watching = self.served.values().any(|one| one.mode != Mode::Off);
@@ -221,13 +290,21 @@ impl RouterWatch {
                 || at % turns == self.rounds % turns)
                 && let Some(interface) = interface_of(address)
             {
-                let query = RouteQuery { address, interface, pings: one.pings };
+                let compares = one.compares(address, &self.answers);
+                let query = RouteQuery { address, interface, pings: one.pings, compares };
                 if one.pings { &mut pings } else { &mut lookups }.push(query);
             }
         }
         // A router that limits its answers must not drop those to the same address in every round.
         let first = self.rounds % pings.len().max(1);
         pings.rotate_left(first);
+        // Only a ping that no answered one precedes can be a miss.
+        pings.sort_by_key(|query| {
+            let one = self.served.get(&query.address);
+            let unanswered = one.filter(|one| one.lacks_answer(query.address, &self.answers));
+            Reverse(unanswered.map(|one| one.misses.map(|(count, _)| count)))
+        });
+        self.comparing = pings.iter().filter(|query| query.compares).map(|query| query.address).collect();
         pings.append(&mut lookups);
         if !pings.is_empty() {
             self.running = Some(pings.iter().map(|query| query.address).collect());
@@ -239,17 +316,35 @@ impl RouterWatch {
     pub(crate) fn finished(&mut self, cx: &mut Context<'_>, findings: &[RouteFinding]) -> Changed {
         let has_route = |finding| finding != RouteFinding::NoRoute;
         self.looks_up_all = false;
+        let mut answering = BTreeSet::new();
         for (address, finding) in self.running.take().into_iter().flatten().zip(findings) {
             if let Some(one) = self.served.get_mut(&address).filter(|one| one.mode != Mode::Off) {
                 // Addresses mostly share their route.
                 let before = one.finding.replace(*finding);
                 self.looks_up_all |= before.is_some_and(|before| has_route(before) != has_route(*finding));
+                match *finding {
+                    RouteFinding::Answered(router) => {
+                        self.answers.record(address, router, one.answered(cx.now, router));
+                        answering.insert(router);
+                    }
+                    RouteFinding::Silent(router) | RouteFinding::SilentElsewhere(router) => {
+                        one.may_be_limited = answering.contains(&router);
+                        if self.comparing.contains(&address) {
+                            self.answers.confirm(address, router);
+                        }
+                    }
+                    RouteFinding::Unknown
+                    | RouteFinding::NoRoute
+                    | RouteFinding::Route
+                    | RouteFinding::RouteElsewhere => {}
+                }
             }
         }
         let (mut unrouted, mut unanswered, mut restored) = (Vec::new(), Vec::new(), Vec::new());
         for (&address, one) in &mut self.served {
             let was_risk = one.is_risk();
-            if one.count(cx.now, self.routed.contains(&address)) {
+            let lacks_answer = one.lacks_answer(address, &self.answers);
+            if one.count(cx.now, self.routed.contains(&address), lacks_answer) {
                 self.routed.insert(address);
             }
             match (was_risk, one.is_risk()) {
@@ -273,7 +368,8 @@ impl RouterWatch {
 
     fn publish(&mut self) -> Changed {
         let report = |(&address, one): (&IpAddr, &Watched)| {
-            (address, one.report(address, self.routed.contains(&address)))
+            let lacks_answer = one.lacks_answer(address, &self.answers);
+            (address, one.report(address, self.routed.contains(&address), lacks_answer))
         };
         let encoded = reports::encode(self.served.iter().map(report));
         let is_new = core::mem::replace(&mut self.encoded, encoded) != self.encoded;

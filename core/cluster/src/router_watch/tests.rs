@@ -13,6 +13,9 @@ struct Holder {
     seconds: u64,
 }
 
+const ROUTER: Option<IpAddr> = Some(IpAddr::V4(core::net::Ipv4Addr::new(10, 1, 255, 1)));
+const OTHER_ROUTER: Option<IpAddr> = Some(IpAddr::V4(core::net::Ipv4Addr::new(10, 1, 255, 2)));
+
 fn address(number: usize) -> IpAddr {
     IpAddr::from([10, 1, (number >> 8) as u8, number as u8])
 }
@@ -36,13 +39,22 @@ impl Holder {
 
     /// Returns the queries of the last round.
     fn rounds(&mut self, count: u32, finding: RouteFinding) -> Vec<RouteQuery> {
+        self.rounds_of(count, |_, _| finding)
+    }
+
+    /// `find` gets each query and its place in the round.
+    fn rounds_of(
+        &mut self,
+        count: u32,
+        find: impl Fn(usize, &RouteQuery) -> RouteFinding,
+    ) -> Vec<RouteQuery> {
         let mut last = Vec::new();
         for _ in 0..count {
             self.seconds += 3;
             self.watch.begin_round(&mut self.harness.at(self.seconds), |_| Some("eth0".into()));
             if let Some(Effect::Start { what: Job::WatchRouters(queries), .. }) = self.harness.effects().pop()
             {
-                let findings = alloc::vec![finding; queries.len()];
+                let findings = Vec::from_iter(queries.iter().enumerate().map(|(at, query)| find(at, query)));
                 let _ = self.watch.finished(&mut self.harness.at(self.seconds), &findings);
                 last = queries;
             }
@@ -73,7 +85,107 @@ fn unset_only_a_lasting_route_on_the_own_link_is_missed() {
     assert_eq!(holder.after(11, RouteFinding::NoRoute), RouterState::Missing);
     assert_eq!(holder.after(1, RouteFinding::NoRoute), RouterState::NoRoute);
     assert_eq!(holder.after(1, RouteFinding::RouteElsewhere), RouterState::RouteWatched);
-    assert!(!holder.rounds(1, RouteFinding::Route)[0].pings);
+}
+
+#[test]
+fn unset_a_router_that_never_answers_is_no_risk_but_its_route_is_watched() {
+    let mut holder = Holder::new(1, None);
+    assert_eq!(holder.after(20, RouteFinding::SilentElsewhere(ROUTER)), RouterState::OtherInterface);
+    assert_eq!(holder.after(20, RouteFinding::NoRoute), RouterState::NeverRouted);
+    assert_eq!(holder.after(20, RouteFinding::Silent(ROUTER)), RouterState::RouteWatched);
+    assert_eq!(holder.after(12, RouteFinding::NoRoute), RouterState::NoRoute);
+}
+
+#[test]
+fn unset_a_router_that_has_answered_is_missed_until_a_reload() {
+    let mut holder = Holder::new(1, None);
+    assert_eq!(holder.after(1, RouteFinding::Answered(ROUTER)), RouterState::Answers);
+    assert_eq!(holder.after(11, RouteFinding::Silent(ROUTER)), RouterState::Missing);
+    assert_eq!(holder.after(1, RouteFinding::Silent(ROUTER)), RouterState::RouterSilent);
+    assert_eq!(holder.after(1, RouteFinding::Route), RouterState::RouteWatched, "a ping that is not sent");
+    holder.watch.forget();
+    assert_eq!(holder.after(20, RouteFinding::Silent(ROUTER)), RouterState::RouteWatched);
+}
+
+#[test]
+fn unset_another_route_must_be_answered_only_after_lasting_answers() {
+    for (finding, early, late) in [
+        (RouteFinding::SilentElsewhere(None), RouterState::OtherInterface, RouterState::RouterSilent),
+        (RouteFinding::NoRoute, RouterState::NeverRouted, RouterState::NoRoute),
+    ] {
+        for (answers, state) in [(2, early), (11, late)] {
+            let mut holder = Holder::new(1, None);
+            holder.rounds(answers, RouteFinding::Answered(ROUTER));
+            assert_eq!(holder.after(12, finding), state);
+        }
+    }
+}
+
+#[test]
+fn unset_a_new_holder_misses_only_the_previous_holders_router() {
+    for (before, finding, state) in [
+        (ROUTER, RouteFinding::Silent(ROUTER), RouterState::RouterSilent),
+        (ROUTER, RouteFinding::Silent(OTHER_ROUTER), RouterState::RouteWatched),
+        (None, RouteFinding::Silent(None), RouterState::RouteWatched),
+        // The router ignores the host's own address too.
+        (ROUTER, RouteFinding::Route, RouterState::RouteWatched),
+        (ROUTER, RouteFinding::NoRoute, RouterState::NeverRouted),
+    ] {
+        let (mut previous, mut holder) = (Holder::new(1, None), Holder::new(1, None));
+        previous.rounds(11, RouteFinding::Answered(before));
+        holder.watch.answers.learn(previous.watch.encoded(), |_| true);
+        previous.hold(0);
+        holder.watch.answers.learn(previous.watch.encoded(), |_| true);
+        assert_eq!(holder.rounds(1, finding)[0].compares, before.is_some());
+        assert_eq!(holder.after(11, finding), state, "{finding:?}");
+    }
+}
+
+#[test]
+fn a_silence_that_the_previous_holder_has_accepted_is_no_risk() {
+    let (mut previous, mut holder) = (Holder::new(1, None), Holder::new(1, None));
+    for finding in [RouteFinding::Answered(ROUTER), RouteFinding::Silent(ROUTER)] {
+        previous.watch.forget();
+        previous.rounds(1, finding);
+        holder.watch.answers.learn(previous.watch.encoded(), |_| true);
+    }
+    assert_eq!(holder.after(20, RouteFinding::Silent(ROUTER)), RouterState::RouteWatched);
+}
+
+#[test]
+fn a_rate_limit_is_no_risk_but_one_unanswered_address_is() {
+    let finding =
+        |is_answered| if is_answered { RouteFinding::Answered(ROUTER) } else { RouteFinding::Silent(ROUTER) };
+    for option in [None, Some(true)] {
+        let mut holder = Holder::new(PINGS_MAX, option);
+        holder.rounds(1, finding(true));
+        for round in 0..100 {
+            holder.rounds_of(1, |at, _| finding(at == 0 && round % 4 == 0));
+            assert!(!holder.watch.served.values().any(Watched::is_risk));
+        }
+        holder.rounds(1, finding(true));
+        holder.rounds_of(13, |_, query| finding(query.address != address(7)));
+        assert_eq!(
+            [6, 7].map(|at| holder.state(at)),
+            [RouterState::Answers, RouterState::RouterSilent].map(Some)
+        );
+    }
+}
+
+#[test]
+fn addresses_with_true_get_the_pings_first() {
+    let mut holder = Holder::new(30, None);
+    let mut startup = startup();
+    let config = |at| AddressConfig {
+        watch_router: (at == 29).then_some(true),
+        ..AddressConfig::new(address(at), 16, Vec::new())
+    };
+    startup.config.addresses = (0..30).map(config).collect();
+    holder.settings = Settings::new(&startup);
+    holder.hold(30);
+    let queries = holder.rounds(1, RouteFinding::Route);
+    let pinging = BTreeSet::from_iter(queries.iter().filter(|query| query.pings).map(|query| query.address));
+    assert_eq!(pinging, (0..19).chain([29]).map(address).collect());
 }
 
 #[test]
@@ -86,7 +198,7 @@ fn an_expected_route_survives_a_release_but_no_reload() {
     holder.hold(1);
     assert_eq!(holder.after(11, RouteFinding::NoRoute), RouterState::Missing);
     assert_eq!(holder.after(1, RouteFinding::NoRoute), RouterState::NoRoute);
-    holder.watch.forget_routes();
+    holder.watch.forget();
     assert_eq!(holder.after(20, RouteFinding::NoRoute), RouterState::NeverRouted);
 }
 
@@ -98,7 +210,7 @@ fn with_true_twelve_misses_in_a_row_are_a_risk() {
     {
         assert_eq!(holder.after(11, RouteFinding::NoRoute), RouterState::Missing);
         assert_eq!(holder.after(1, RouteFinding::Silent(None)), RouterState::RouterSilent);
-        holder.watch.forget_routes();
+        holder.watch.forget();
         assert_eq!(holder.after(1, RouteFinding::NoRoute), RouterState::NoRoute);
         assert_eq!(holder.after(1, end), state);
     }
@@ -117,7 +229,7 @@ fn thousands_of_addresses_cost_little_and_their_lost_route_is_found_one_round_la
         let mut holder = Holder::new(5_000, option);
         let queries = holder.rounds(11, RouteFinding::Route);
         let pings = queries.iter().filter(|query| query.pings).count();
-        assert_eq!(pings, if option.is_some() { PINGS_MAX } else { 0 });
+        assert_eq!(pings, PINGS_MAX);
         assert!(queries.len() <= pings + LOOKUPS_MAX && holder.watch.encoded().len() < 200);
         holder.rounds(13, RouteFinding::NoRoute);
         assert!([0, 77, 4_999].iter().all(|at| holder.state(*at) == Some(RouterState::NoRoute)));

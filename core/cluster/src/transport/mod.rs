@@ -7,6 +7,7 @@ pub(crate) mod datagram;
 mod hearing;
 pub(crate) mod heartbeat;
 pub(crate) mod hook_progress;
+mod host_return;
 pub(crate) mod listeners;
 mod lost_nodes;
 pub(crate) mod obsolete;

@@ -12,6 +12,7 @@ use standin_base::machine::{Effect, How, LinkId, LinkInput, Why};
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
+use super::host_return::HostReturn;
 use super::obsolete::Sign;
 use super::wire::{Frames, Message};
 use crate::api::notice::Notice;
@@ -67,6 +68,8 @@ struct Stream {
     pause: Duration,
     /// Since when dialling fails; never, once that has been logged.
     failing_since: Option<Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    host: HostReturn,
 }
 
 impl Stream {
@@ -79,6 +82,7 @@ impl Stream {
             incoming: None,
             pause: REDIAL_MIN,
             failing_since: None,
+            host: HostReturn::Stayed,
         }
     }
 
@@ -104,7 +108,13 @@ impl Stream {
         }
     }
 
-    fn dial_failed(&mut self, now: Instant, why: Why, events: &mut Vec<Event>) {
+    fn dial_failed(&mut self, now: Instant, why: Why, is_cut_off: bool, events: &mut Vec<Event>) {
+        let before = self.host;
+        self.host = before.after_failed_dial(now, why, is_cut_off);
+        if before.lacks_daemon() != self.host.lacks_daemon() {
+            events.push(Event::HostChanged);
+        }
+
         let since = now.since(*self.failing_since.get_or_insert(now));
         if since >= UNREACHABLE_AFTER {
             self.failing_since = Some(Instant::NEVER);
@@ -206,6 +216,8 @@ pub(crate) enum Event {
     Unreadable(IpAddr, Sign),
     /// A peer could not be dialled for so long.
     Unreachable(IpAddr, Duration, Why),
+    /// The answer of [`Streams::is_back_without_daemon`] may have changed.
+    HostChanged,
 }
 
 /// The streams to and from all peers.
@@ -255,6 +267,7 @@ impl Streams {
     /// A peer is lost. Its host may have lost power, which would leave our links open on this side only.
     pub(crate) fn peer_lost(&mut self, cx: &mut Context<'_>, peer: IpAddr) {
         for stream in self.peers.get_mut(&peer).into_iter().flat_map(|peer| &mut peer.streams) {
+            stream.host = HostReturn::Stayed;
             self.due = self.due.min(stream.redial(cx, true));
         }
     }
@@ -319,6 +332,17 @@ impl Streams {
         self.to(peer).iter().all(|one| one.failing_since.is_some())
     }
 
+    /// Whether a peer's host was away on every path, and has long been back without a daemon.
+    pub(crate) fn is_back_without_daemon(&self, peer: IpAddr) -> bool {
+        let hosts = || self.to(peer).iter().map(|stream| stream.host);
+        hosts().all(HostReturn::has_left) && hosts().any(HostReturn::lacks_daemon)
+    }
+
+    /// Whether none of several peers can be reached, so that this host may be the one that is away.
+    fn is_cut_off(&self) -> bool {
+        self.peers.len() > 1 && !self.peers.keys().any(|peer| self.is_ready(*peer))
+    }
+
     /// Whether messages can be sent to a peer.
     pub(crate) fn is_ready(&self, peer: IpAddr) -> bool {
         self.to(peer).iter().any(|stream| stream.ready_link().is_some())
@@ -367,6 +391,7 @@ impl Streams {
             return;
         }
         self.due = Instant::NEVER;
+        let is_cut_off = self.is_cut_off();
         for (_, stream) in all(&mut self.peers) {
             let is_due = cx.now >= stream.deadline();
             match stream.outgoing {
@@ -377,7 +402,7 @@ impl Streams {
                     stream.outgoing = Outgoing::Dialling { link, until: cx.now + DIAL_TIMEOUT };
                 }
                 Outgoing::Dialling { .. } if is_due => {
-                    stream.dial_failed(cx.now, Why::TimedOut, events);
+                    stream.dial_failed(cx.now, Why::TimedOut, is_cut_off, events);
                     stream.redial(cx, true);
                 }
                 Outgoing::Idle { .. } | Outgoing::Dialling { .. } | Outgoing::Ready { .. } => {}
@@ -397,6 +422,7 @@ impl Streams {
         if let LinkInput::Accepted { from, .. } = &input {
             return self.accept(cx, link, from.ip().map(|address| address.to_canonical()), events);
         }
+        let is_cut_off = matches!(input, LinkInput::Closed(_)) && self.is_cut_off();
         let found = self.peers.iter_mut().find_map(|(address, Peer { streams, copies })| {
             let stream = streams.iter_mut().find(|stream| stream.links().any(|own| own == link))?;
             Some((*address, stream, copies))
@@ -406,6 +432,7 @@ impl Streams {
             (LinkInput::Opened { .. }, true) => {
                 stream.outgoing = Outgoing::Ready { link };
                 stream.failing_since = None;
+                stream.host = HostReturn::Stayed;
                 stream.opened = cx.now;
                 // The deadline of the dial has gone.
                 self.due = cx.now;
@@ -413,7 +440,7 @@ impl Streams {
             }
             (LinkInput::Closed(why), true) => {
                 if matches!(stream.outgoing, Outgoing::Dialling { .. }) {
-                    stream.dial_failed(cx.now, why, events);
+                    stream.dial_failed(cx.now, why, is_cut_off, events);
                 } else if why == Why::Eof {
                     events.push(Event::Closed(stream.remote));
                 }

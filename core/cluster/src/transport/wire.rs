@@ -73,7 +73,7 @@ pub(crate) struct Details {
     pub(crate) timing_misfit: Option<Misfit>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) blocked_streams: Vec<BlockedStream>,
-    /// The checks of addresses that have passed on several nodes at once, and so mark no role.
+    /// Sent empty, and never read. Release 0.8.0 lists the checks that it has seen pass on several nodes at once.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) shared_checks: Vec<String>,
     #[cfg_attr(feature = "serde", serde(default))]

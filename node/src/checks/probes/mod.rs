@@ -3,7 +3,7 @@
 //! | module | job |
 //! |---|---|
 //! | `command` | commands |
-//! | `process`, `host_processes` | processes by name, and which of them the host itself has run |
+//! | `process` | processes by name |
 //! | `network`, `http`, `tls` | TCP, HTTP and HTTPS |
 //! | `file` | files |
 //! | `requirements` | what checks need of this host |
@@ -11,7 +11,6 @@
 
 mod command;
 mod file;
-mod host_processes;
 mod http;
 mod network;
 mod process;
@@ -21,7 +20,6 @@ mod tests;
 mod tls;
 pub(crate) mod trial;
 
-use std::path::Path;
 use std::time::Duration;
 
 use standin_cluster::{CommandEnd, Fact, Private, Probe};
@@ -30,7 +28,6 @@ use tokio::sync::mpsc::UnboundedSender;
 use self::command::CommandRunner;
 pub(crate) use self::command::program_of;
 use self::process::Processes;
-use crate::config::ClusterFile;
 use crate::config::file::check_commands::of_shell;
 use crate::os::launcher::{Launcher, last_line};
 
@@ -45,21 +42,14 @@ pub(crate) struct Probes {
 }
 
 impl Probes {
-    /// Reads from the `state` directory. Blocks.
-    pub(crate) fn new(facts: UnboundedSender<Fact>, state: &Path) -> Self {
-        Self { commands: CommandRunner::default(), processes: Processes::new(facts, state) }
+    pub(crate) fn new(facts: UnboundedSender<Fact>) -> Self {
+        Self { commands: CommandRunner::default(), processes: Processes::new(facts) }
     }
 
     /// Runs commands through the daemon's launcher.
     pub(crate) fn with_launcher(mut self, launcher: Launcher) -> Self {
         self.commands.launcher = launcher;
         self
-    }
-
-    /// Applies the options that are no part of a [`Probe`].
-    pub(crate) fn configure(&self, file: &ClusterFile) {
-        let host_only = file.checks.iter().filter(|check| check.host_namespace_only);
-        self.processes.set_host_only(host_only.map(|check| check.name.clone()).collect());
     }
 
     /// Runs a check. Returns how it ended, and the last line that it printed.

@@ -1,7 +1,7 @@
 //! Whether a process of a name runs. Its end is noticed at once.
 //!
-//! Without the option `any-namespace`, a process in another network namespace counts until one of that name has been seen
-//! in the host's own. So a service in a container passes, but a container cannot hide the end of the host's service.
+//! A process in another network namespace counts only with `any-namespace = true`, so a container cannot hide the end of
+//! the host's service.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,11 +20,10 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::AbortHandle;
 
-use super::host_processes::HostProcesses;
 use crate::os::blocking::on_file;
 
 /// What the kernel keeps of a process's name.
-pub(super) const NAME_MAX: usize = 15;
+const NAME_MAX: usize = 15;
 
 const STOPPED: &str = "it is stopped";
 const ELSEWHERE: &str = "one in another network namespace counts only with `any-namespace = true`";
@@ -33,27 +32,14 @@ const ELSEWHERE: &str = "one in another network namespace counts only with `any-
 #[derive(Debug)]
 pub(super) struct Processes {
     found: RefCell<BTreeMap<String, Found>>,
-    /// The checks with `any-namespace = false`.
-    host_only: RefCell<BTreeSet<String>>,
-    seen_on_host: HostProcesses,
-    /// The checks for which a process in another namespace has caused a warning.
-    warned: RefCell<BTreeSet<String>>,
     facts: UnboundedSender<Fact>,
-}
-
-/// The network namespaces in which processes count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Scope {
-    Any,
-    Host,
-    /// The host's if it has such a process, and otherwise any.
-    Undecided,
 }
 
 /// A live process with the wanted name.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     id: u32,
+    /// It is in a network namespace that does not count.
     is_elsewhere: bool,
     is_stopped: bool,
 }
@@ -72,23 +58,12 @@ impl Drop for Found {
 }
 
 impl Processes {
-    pub(super) fn new(facts: UnboundedSender<Fact>, state: &Path) -> Self {
-        let (found, host_only, warned) = Default::default();
-        Self { found, host_only, seen_on_host: HostProcesses::read(state), warned, facts }
-    }
-
-    /// Leaves the state directory as it is.
-    pub(super) const fn set_read_only(&mut self) {
-        self.seen_on_host.is_read_only = true;
-    }
-
-    pub(super) fn set_host_only(&self, checks: BTreeSet<String>) {
-        self.host_only.replace(checks);
+    pub(super) fn new(facts: UnboundedSender<Fact>) -> Self {
+        Self { found: RefCell::default(), facts }
     }
 
     /// Looks for a process of this name, in any network namespace if `anywhere`. Its exit is then reported as
-    /// [`Fact::ProcessExited`]. All processes are searched only if the one found before no longer counts, or
-    /// counts only until the host has one.
+    /// [`Fact::ProcessExited`]. All processes are searched only if the one found before no longer counts.
     pub(super) async fn run(
         &self,
         check: String,
@@ -97,22 +72,14 @@ impl Processes {
         limit: Duration,
     ) -> (CommandEnd, String) {
         let before = self.found.borrow().get(&check).map(|found| found.id);
-        let scope = if anywhere {
-            Scope::Any
-        } else if self.host_only.borrow().contains(&check) || self.seen_on_host.contains(&name) {
-            Scope::Host
-        } else {
-            Scope::Undecided
-        };
         // Reading a process's `stat` blocks while that process loads its program from a hung disk.
-        let wanted = name.clone();
         let search = move |_: &Path| {
-            let known = before.and_then(|id| examine(id, &wanted, scope));
-            known.filter(|one| !one.is_elsewhere && !one.is_stopped).or_else(|| find(&wanted, scope))
+            let known = before.and_then(|id| examine(id, &name, anywhere));
+            known.filter(|one| !one.is_elsewhere && !one.is_stopped).or_else(|| find(&name, anywhere))
         };
         let path = Path::new("/proc").join(before.unwrap_or(0).to_string());
         let best = tokio::time::timeout(limit, on_file(&path, search)).await;
-        match best.map(|best| best.map(|best| self.judge(&check, &name, scope, best))) {
+        match best.map(|best| best.map(judge)) {
             Ok(Ok(Ok(id))) => {
                 if Some(id) != before {
                     self.follow(check, id);
@@ -126,28 +93,6 @@ impl Processes {
             Ok(Err(error)) => (super::not_started(error), String::new()),
             Err(_) => (CommandEnd::TimedOut, String::new()),
         }
-    }
-
-    /// The number of the process if it counts, or else a hint why it does not.
-    fn judge(
-        &self,
-        check: &str,
-        name: &str,
-        scope: Scope,
-        best: Option<Candidate>,
-    ) -> Result<u32, &'static str> {
-        let Candidate { id, is_elsewhere, is_stopped } = best.ok_or("")?;
-        match (scope, is_elsewhere) {
-            (Scope::Host, true) => return Err(ELSEWHERE),
-            (Scope::Undecided, false) => self.seen_on_host.insert(name),
-            (Scope::Undecided, true) if self.warned.borrow_mut().insert(check.into()) => tracing::warn!(
-                check,
-                "check {check}: `{name}` runs only in another network namespace, which counts until the host itself \
-                 runs such a process: set `any-namespace` to true if the service runs in a container, or else to false"
-            ),
-            _ => {}
-        }
-        if is_stopped { Err(STOPPED) } else { Ok(id) }
     }
 
     fn follow(&self, check: String, id: u32) {
@@ -166,16 +111,25 @@ impl Processes {
     /// Stops watching for checks that are no longer configured.
     pub(super) fn retain(&self, configured: impl Fn(&str) -> bool) {
         self.found.borrow_mut().retain(|check, _| configured(check));
-        self.warned.borrow_mut().retain(|check| configured(check));
+    }
+}
+
+/// The number of the process if it counts, or else a hint why it does not.
+fn judge(best: Option<Candidate>) -> Result<u32, &'static str> {
+    match best {
+        None => Err(""),
+        Some(Candidate { is_elsewhere: true, .. }) => Err(ELSEWHERE),
+        Some(Candidate { is_stopped: true, .. }) => Err(STOPPED),
+        Some(Candidate { id, .. }) => Ok(id),
     }
 }
 
 /// The best process of this name. Among equals that is the one with the lowest number: others are often its children.
-fn find(name: &str, scope: Scope) -> Option<Candidate> {
+fn find(name: &str, anywhere: bool) -> Option<Candidate> {
     let ids = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids: BTreeSet<u32> = ids.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect();
     let mut others = Vec::new();
-    for one in ids.into_iter().filter_map(|id| examine(id, name, scope)) {
+    for one in ids.into_iter().filter_map(|id| examine(id, name, anywhere)) {
         if !one.is_elsewhere && !one.is_stopped {
             return Some(one);
         }
@@ -185,9 +139,9 @@ fn find(name: &str, scope: Scope) -> Option<Candidate> {
 }
 
 /// None if the process has another name or has exited.
-fn examine(id: u32, name: &str, scope: Scope) -> Option<Candidate> {
+fn examine(id: u32, name: &str, anywhere: bool) -> Option<Candidate> {
     let state = state_of(&fs::read(format!("/proc/{id}/stat")).ok()?, name)?;
-    let is_elsewhere = scope != Scope::Any && network_of(&id.to_string())? != network_of("self")?;
+    let is_elsewhere = !anywhere && network_of(&id.to_string())? != network_of("self")?;
     // Not `t`: a process under `strace` is in that state again and again, and still serves.
     Some(Candidate { id, is_elsewhere, is_stopped: state == b'T' })
 }
@@ -247,9 +201,7 @@ mod tests {
         fs::copy("/bin/sleep", &program).unwrap();
         let mut child = Command::new(&program).arg("60").spawn().unwrap();
         let (facts, mut reported) = tokio::sync::mpsc::unbounded_channel();
-        let state = tempfile::tempdir().unwrap();
-        let (processes, name) =
-            (Processes::new(facts, state.path()), program.file_name().unwrap().to_str().unwrap());
+        let (processes, name) = (Processes::new(facts), program.file_name().unwrap().to_str().unwrap());
         let runs = async || {
             processes.run("web".into(), name.into(), false, Duration::from_secs(60)).await.0
                 == CommandEnd::Exited(0)

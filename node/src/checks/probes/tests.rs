@@ -37,13 +37,8 @@ fn probe(options: &str) -> Probe {
     parse(&file(options)).unwrap_or_else(|wrong| panic!("{options}: {wrong}")).checks[0].test.to_probe()
 }
 
-/// With a state directory that cannot be written.
 fn probes() -> Probes {
-    probes_in(Path::new("/dev/null"))
-}
-
-fn probes_in(state: &Path) -> Probes {
-    Probes::new(tokio::sync::mpsc::unbounded_channel().0, state)
+    Probes::new(tokio::sync::mpsc::unbounded_channel().0)
 }
 
 async fn result(probes: &Probes, options: &str, limit: Duration) -> String {
@@ -342,36 +337,15 @@ async fn a_stopped_process_and_one_in_another_namespace_do_not_count() {
     if test_has(usable()) {
         let directory = tempfile::tempdir().unwrap();
         let _contained = Service::start(directory.path(), &name, &["unshare", "--net"]);
-        expect_soon(&probes, &options, "another network namespace").await;
-        expect(&format!("{options}\nany-namespace = true"), PASSES).await;
-    }
-}
-
-#[tokio::test]
-async fn a_container_counts_until_the_host_has_run_the_process() {
-    if !test_has(usable()) {
-        return;
-    }
-    let [state, container, host] = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let (name, probes) = (format!("db.{}", std::process::id()), probes_in(state.path()));
-    let options = format!("process = '{name}'");
-    let _contained = Service::start(container.path(), &name, &["unshare", "--net"]);
-    expect_soon(&probes, &options, PASSES).await;
-    for (more, wanted) in [("any-namespace = false", "another network namespace"), ("", PASSES)] {
-        probes.configure(&parse(&file(&format!("{options}\n{more}"))).unwrap());
-        assert!(result(&probes, &options, LONG).await.contains(wanted), "{more}");
-    }
-
-    let service = Service::start(host.path(), &name, &[]);
-    let (mark, until) =
-        (state.path().join("host-processes").join(name.replace('.', "%2E")), Instant::now() + LONG);
-    while !mark.exists() {
-        assert!(result(&probes, &options, LONG).await.contains(PASSES) && Instant::now() < until);
-    }
-    drop(service);
-    let restarted = probes_in(state.path());
-    for probes in [probes, restarted] {
-        assert!(result(&probes, &options, LONG).await.contains("another network namespace"));
+        expect_soon(&probes, &options, "counts only with `any-namespace = true`").await;
+        // These begin afresh, so they have never seen the process on the host.
+        for (more, wanted) in [
+            ("", "another network namespace"),
+            ("any-namespace = false", "another network namespace"),
+            ("any-namespace = true", PASSES),
+        ] {
+            expect(&format!("{options}\n{more}"), wanted).await;
+        }
     }
 }
 

@@ -48,9 +48,7 @@ impl ClusterFile {
             Ok(runtime) => runtime,
             Err(error) => return checks.iter().map(|_| unknown(error.to_string())).collect(),
         };
-        let mut probes = Probes::new(unbounded_channel().0, instance::state_directory());
-        probes.configure(self);
-        probes.processes.set_read_only();
+        let mut probes = Probes::new(unbounded_channel().0);
         // As under systemd.
         probes.commands.directory = Some("/");
         let probes = Rc::new(probes);

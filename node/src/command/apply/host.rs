@@ -218,6 +218,10 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
     let trusted = unsafe_files::trusted_by_daemon();
     let executables = disk.files().parse(disk.config_file()).map(|file| Executables::of_this_host(&file));
     let state = HostState {
+        release: env!("CARGO_PKG_VERSION")
+            .split(['.', '-'])
+            .map_while(|number| number.parse().ok())
+            .collect(),
         config_file: disk.config_file().into(),
         on_disk: disk.files().clone(),
         is_private: extras.is_private(),

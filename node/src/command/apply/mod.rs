@@ -49,9 +49,11 @@ use self::forecast::Forecast;
 pub(crate) use self::host::serve;
 use self::hosts::{Hosts, Local};
 use self::plan::{Goal, Plan, Step};
+use self::preview::Checked;
 use self::protocol::{Request, Scripts, label};
 use self::session::parse_destination;
 use super::failure::{Failure, Outcome, well_if};
+use super::preflight::other_holders;
 use super::{table, terminal};
 use crate::config::ClusterFile;
 use crate::config::words::joined;
@@ -111,7 +113,7 @@ pub(crate) struct Apply {
     /// Copy the files, key and scripts of a new cluster, but start no daemon. Another program may still serve the addresses. A majority of the hosts can then found the cluster
     #[arg(long)]
     no_start: bool,
-    /// Apply even if that leaves an address unserved
+    /// Apply even if that leaves an address unserved, or takes one from another machine
     #[arg(long)]
     force: bool,
 }
@@ -278,10 +280,13 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     Ok(all)
 }
 
-/// Fails if the change would cost an address.
-fn guard(arguments: &Apply, plan: &Plan, forecast: &Forecast) -> Outcome<()> {
+/// Fails if the change would cost an address, or take one from another machine.
+fn guard(arguments: &Apply, plan: &Plan, Checked { forecast, occupied, .. }: &Checked) -> Outcome<()> {
     if arguments.force {
         return Ok(());
+    }
+    if !occupied.is_empty() {
+        return Err(Failure::config(other_holders::refusals(occupied).join("\n")));
     }
     if let Some((address, checks)) = &forecast.lost_to_checks {
         return Err(Failure::config(format!(
@@ -308,18 +313,18 @@ fn review(
 ) -> Outcome<Option<Forecast>> {
     // A command may have side effects, so it needs consent.
     let runs_commands = arguments.yes || arguments.run_checks;
-    let (forecast, warnings) = preview::check(goal, plan, copies, hosts, runs_commands)?;
-    preview::print_warnings(&warnings, hosts);
+    let first = preview::check(goal, plan, copies, hosts, runs_commands)?;
+    preview::print_warnings(&first.warnings, hosts);
     preview::print(goal, plan, copies, hosts);
-    preview::print_forecast(&forecast, hosts);
-    let has_commands_left =
-        !runs_commands && forecast.untried.values().flatten().any(|node| hosts.survey.hosts[node].runs());
+    preview::print_forecast(&first.forecast, hosts);
+    let has_commands_left = !runs_commands
+        && first.forecast.untried.values().flatten().any(|node| hosts.survey.hosts[node].runs());
     if has_commands_left {
         table::item(
             "Commands are tried after the confirmation, before anything changes; or now with `--run-checks`.",
         );
     }
-    guard(arguments, plan, &forecast)?;
+    guard(arguments, plan, &first)?;
     if !arguments.yes {
         table::say("\nSteps:");
         for (at, step) in plan.steps.iter().enumerate() {
@@ -334,17 +339,17 @@ fn review(
         terminal::confirm("Apply this?", "not applied")?;
     }
     if !has_commands_left {
-        return Ok(Some(forecast));
+        return Ok(Some(first.forecast));
     }
-    let (second, mut new_warnings) = preview::check(goal, plan, copies, hosts, true)?;
-    new_warnings.retain(|warning, _| !warnings.contains_key(warning));
-    preview::print_warnings(&new_warnings, hosts);
+    let mut second = preview::check(goal, plan, copies, hosts, true)?;
+    second.warnings.retain(|warning, _| !first.warnings.contains_key(warning));
+    preview::print_warnings(&second.warnings, hosts);
     guard(arguments, plan, &second)?;
-    if second.moves != forecast.moves {
-        preview::print_forecast(&second, hosts);
+    if second.forecast.moves != first.forecast.moves {
+        preview::print_forecast(&second.forecast, hosts);
         terminal::confirm("The checks have changed the moves. Apply this?", "not applied")?;
     }
-    Ok(Some(second))
+    Ok(Some(second.forecast))
 }
 
 /// Returns none if no daemon answers.

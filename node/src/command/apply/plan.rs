@@ -180,7 +180,7 @@ fn check_founding(goal: &Goal, survey: &Survey) -> Result<(), String> {
             Some(host) if host.node_list.is_some() => {
                 return Err(format!(
                     "{name} has the node list of an earlier cluster: remove {}/nodes there",
-                    instance::operator().state_directory()
+                    host.operator().state_directory()
                 ));
             }
             Some(_) => {}

@@ -18,7 +18,9 @@ use super::plan::{Goal, Plan, Step};
 use super::previous::PREVIOUS;
 use super::protocol::{Findings, HostState, Request, Trial, Tried};
 use super::script_store::SIZE_MAX;
+use super::survey::Survey;
 use crate::command::failure::{Failure, Outcome};
+use crate::command::preflight::other_holders::Occupied;
 use crate::command::table;
 use crate::command::terminal::{Colour, confirm, paint};
 use crate::os::instance;
@@ -29,6 +31,14 @@ const MOVES_SHOWN: usize = 20;
 /// Each warning, and the hosts that have it.
 pub(super) type Warnings = BTreeMap<String, Vec<IpAddr>>;
 
+/// What the hosts have found in the files.
+pub(super) struct Checked {
+    pub(super) forecast: Forecast,
+    pub(super) warnings: Warnings,
+    /// The new addresses that a daemon would take from another machine.
+    pub(super) occupied: Vec<Occupied>,
+}
+
 /// Checks the files on each host that is to load or start them, all at once. `runs_commands`: changed checks that are
 /// commands run too.
 pub(super) fn check(
@@ -37,7 +47,7 @@ pub(super) fn check(
     copies: &Copies,
     hosts: &mut Hosts,
     runs_commands: bool,
-) -> Outcome<(Forecast, Warnings)> {
+) -> Outcome<Checked> {
     // The host that has edited a script tries it too, since its daemon may not have noticed yet.
     let scripts: BTreeSet<String> =
         copies.extras.values().flat_map(|extras| extras.scripts.keys().cloned()).collect();
@@ -49,13 +59,16 @@ pub(super) fn check(
     };
     let nodes: Vec<_> = goal.file.nodes.iter().copied().filter(is_news).collect();
     let config = goal.file.to_config();
+    let loaded: BTreeSet<_> =
+        hosts.survey.statuses().flat_map(|status| &status.addresses).map(|one| one.address).collect();
     let mut asked = Vec::new();
     for node in nodes {
         let host = &hosts.survey.hosts[&node];
         let extras = copies.extras.get(&node).cloned().unwrap_or_default();
         let changed = changed_checks(&config, host, &scripts);
         let commands = if runs_commands && host.runs() { changed.clone() } else { Vec::new() };
-        let trial = Trial { extras, commands, stays_stopped: !goal.starts_daemons && !host.runs() };
+        let stays_stopped = !goal.starts_daemons && !host.runs();
+        let trial = Trial { extras, commands, stays_stopped, loaded: loaded.clone() };
         hosts.session(node).send(&Request::Check {
             files: goal.files.clone(),
             with_moves: !plan.founds,
@@ -67,14 +80,34 @@ pub(super) fn check(
     let mut restarts = BTreeSet::new();
     let mut reports = BTreeMap::new();
     let mut warnings = Warnings::new();
+    let mut occupied = Vec::new();
+    let mut older = Vec::new();
     for (node, changed) in asked {
         let name = hosts.name(node);
-        let found: Findings =
-            hosts.session(node).receive().map_err(|why| Failure::refused(format!("{name}: {why}")))?;
+        let failed = |why| Failure::refused(format!("{name}: {why}"));
+        let found: Findings = match hosts.session(node).receive().map_err(failed)? {
+            Ok(found) => found,
+            Err(_) if is_too_old(goal, &hosts.survey, node) => {
+                older.push(node);
+                continue;
+            }
+            Err(why) => return Err(failed(why)),
+        };
+        let is_started =
+            plan.steps.iter().any(|step| matches!(step, Step::Start { node: it, .. } if *it == node));
+        if is_started || hosts.survey.hosts[&node].runs() {
+            occupied.extend(found.occupied.clone());
+        }
         errors.extend(found.errors.iter().map(|error| format!("{name}: {error}")));
         found.warnings.iter().for_each(|warning| warnings.entry(warning.clone()).or_default().push(node));
         restarts.extend(found.restarts.clone());
         reports.insert(node, Report { findings: found, changed });
+    }
+    if !older.is_empty() {
+        return Err(Failure::refused(format!(
+            "the release on {} is older than this host's, and does not accept the configuration: upgrade it first",
+            hosts.names(&older)
+        )));
     }
     errors.extend(restarts.iter().map(|change| {
         format!("{change}, which this command does not do: see \"Restart the daemons\" in docs/guides/maintenance.md")
@@ -82,7 +115,17 @@ pub(super) fn check(
     if !errors.is_empty() {
         return Err(Failure::config(errors.join("\n")));
     }
-    Ok((Forecast::new(&config, &hosts.survey, &reports), warnings))
+    Ok(Checked { forecast: Forecast::new(&config, &hosts.survey, &reports), warnings, occupied })
+}
+
+/// Whether a host's release explains why it has refused to check files that this host can parse. A host also refuses a
+/// new `key-file` that names another file of its own.
+fn is_too_old(goal: &Goal, survey: &Survey, node: IpAddr) -> bool {
+    let host = &survey.hosts[&node];
+    let present = host.on_disk.parse(&host.config_file).ok().and_then(|file| file.key_file);
+    let is_known_key_file =
+        goal.file.key_file == present || goal.file.key_file.as_deref() == Some(instance::key_file());
+    host.release < survey.own().release && is_known_key_file
 }
 
 pub(super) fn print_warnings(warnings: &Warnings, hosts: &Hosts) {
@@ -132,18 +175,18 @@ fn print_differences(goal: &Goal, hosts: &Hosts) {
         table::say("Changes to the active configuration:");
         print_diff(active, &goal.files);
     }
-    let mut edits: BTreeMap<Files, Vec<IpAddr>> = BTreeMap::new();
+    let mut edits: BTreeMap<_, Vec<IpAddr>> = BTreeMap::new();
     for (node, host) in all {
         let files = host.on_disk.without_temporary();
         if !files.are_blank() && files != goal.files && Some(&files) != active.as_ref() {
-            edits.entry(files).or_default().push(*node);
+            edits.entry((files, host.operator().state_directory())).or_default().push(*node);
         }
     }
     print_newer(goal, hosts);
-    for (files, nodes) in edits {
+    for ((files, directory), nodes) in edits {
         let names = hosts.names(&nodes);
         let text = format!(
-            "the files on {names} differ. They are replaced as follows, and kept in /var/lib/standin/{PREVIOUS}:"
+            "the files on {names} differ. They are replaced as follows, and kept in {directory}/{PREVIOUS}:"
         );
         table::labelled("Warning", Colour::Yellow, text);
         print_diff(&files, &goal.files);

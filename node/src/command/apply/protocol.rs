@@ -5,7 +5,7 @@
 //!
 //! Either side may be 0.8.0. It ignores unknown fields, but fails if one that it requires is missing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,6 +17,7 @@ use super::extras::{Access, Extras};
 use super::files::Files;
 use super::sealing::{PublicKey, Sealed};
 use super::versions::History;
+use crate::command::preflight::other_holders::Occupied;
 use crate::runtime::cluster_key::{Key, Label};
 
 /// The first line that a host prints. It changes if this protocol does so incompatibly.
@@ -106,6 +107,9 @@ pub(super) enum Reload {
 /// What a host has, before anything is changed.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct HostState {
+    /// The numbers of its program's version. Empty from 0.8.0, which so compares as older.
+    #[serde(default)]
+    pub(super) release: Vec<u32>,
     pub(super) config_file: PathBuf,
     pub(super) on_disk: Files,
     /// Whether other users cannot read them.
@@ -180,6 +184,9 @@ pub(super) struct Trial {
     pub(super) commands: Vec<String>,
     /// No daemon runs on the host, or will be started.
     pub(super) stays_stopped: bool,
+    /// The addresses that the cluster's daemons have already. A node, or a program that is being replaced, may answer for them.
+    #[serde(default)]
+    pub(super) loaded: BTreeSet<IpAddr>,
 }
 
 /// `apply.json` in the state directory: what the hosts may no longer show of an interrupted run.
@@ -204,6 +211,9 @@ pub(super) struct Findings {
     pub(super) running_units: Vec<String>,
     /// The results of the [`Trial`].
     pub(super) checks: Vec<Tried>,
+    /// The new addresses that the host could take from another machine.
+    #[serde(default)]
+    pub(super) occupied: Vec<Occupied>,
 }
 
 /// One run of a check.

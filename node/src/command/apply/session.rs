@@ -145,11 +145,13 @@ impl Session {
         write_line(&self.input, &line);
     }
 
-    pub(super) fn receive<T: DeserializeOwned>(&self) -> Result<T, String> {
+    /// The outer error is the session's, and the inner one is the host's refusal of the request.
+    pub(super) fn receive<T: DeserializeOwned>(&self) -> Result<Result<T, String>, String> {
         while let Some(line) = self.next_line()? {
             // Other lines are what the host has written to its standard error.
             if line.starts_with('{') {
-                return serde_json::from_str(&line).map_err(|_| "its reply is that of another release")?;
+                return serde_json::from_str(&line)
+                    .map_err(|_| "its reply is that of another release".into());
             }
         }
         Err("the connection has been lost".into())
@@ -157,7 +159,7 @@ impl Session {
 
     pub(super) fn ask<T: DeserializeOwned>(&mut self, request: &Request) -> Result<T, String> {
         self.send(request);
-        self.receive()
+        self.receive()?
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use standin_cluster::{NodeStatus, Status};
+use standin_cluster::{NodeStatus, Reader, Status};
 use standin_leases::node_list::NodeList;
 use standin_leases::node_list_file;
 
@@ -22,6 +22,12 @@ pub(super) struct Survey {
 impl HostState {
     pub(super) const fn runs(&self) -> bool {
         self.status.is_some()
+    }
+
+    /// An operator on that host, whose instance need not be this command's.
+    pub(super) fn operator(&self) -> Reader<'_> {
+        let instance = self.is_instance.then(|| instance::name_in(&self.config_file).unwrap_or("NAME"));
+        Reader { instance, ..Reader::OPERATOR }
     }
 
     pub(super) fn has_quorum(&self) -> bool {
@@ -60,7 +66,7 @@ impl HostState {
         let configured = self.on_disk.parse(&self.config_file).map(|file| file.nodes).unwrap_or_default();
         node_list_file::open(self.node_list.as_ref()?.as_bytes(), &configured)
             .err()
-            .map(|damage| damage.describe(instance::operator()))
+            .map(|damage| damage.describe(self.operator()))
     }
 
     /// When its cluster was founded, which identifies that.
@@ -156,7 +162,7 @@ impl Survey {
                  command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
                  only been started with a key of its own, stop its daemon, delete {}/nodes there, and run \
                  this again. {other_login}",
-                instance::operator().state_directory()
+                self.hosts[&node].operator().state_directory()
             ),
             true => {
                 format!("{name} belongs to another cluster by now: leave it alone with `--remove {node}`")

@@ -15,7 +15,7 @@ use super::protocol::{Findings, Trial, Tried};
 use super::staging::{Staging, at, create_directory};
 use crate::checks::programs::is_plain;
 use crate::command::preflight::{self, Finding, Kind, Scope};
-use crate::command::services;
+use crate::command::{drain, drain_mark, services};
 use crate::config::sources;
 use crate::os::{instance, systemd};
 use crate::state_files::last_reload::{IN_FORCE, LastReload, planned_restarts};
@@ -91,7 +91,7 @@ pub(super) fn check(
         // A daemon tolerates what is wrong already, such as a masked unit. The place in the file may differ.
         // A fallback on the guard stays an error, until the file consents to it.
         let known = examine(&instance::run_directory().join(IN_FORCE), &[], &[Kind::FenceFallback]).wrong;
-        warnings.extend(errors.extract_if(.., |error| known.iter().any(|old| old.what == error.what)));
+        warnings.extend(errors.extract_if(.., |error| known.iter().any(|old| old.is_same_as(error))));
     }
 
     let checks = found.checks.into_iter().map(|check| Tried {
@@ -105,6 +105,11 @@ pub(super) fn check(
         checks: checks.collect(),
         ..Findings::default()
     };
+    // During a switch-over, the other program serves until a drain ends.
+    let is_drained = status.map_or_else(drain_mark::exists, drain::is_own_node_drained);
+    if !is_drained && !trial.stays_stopped {
+        findings.occupied = found.other_holders.occupied(|address| !trial.loaded.contains(&address));
+    }
     if is_safe && let Some(status) = status {
         findings.restarts = planned_restarts(status, LastReload::read().ok().as_ref(), &file);
         findings.running_units = services::running_new_units(status, &file.to_config());

@@ -95,10 +95,7 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
         }
         table::print_json(object);
     } else {
-        for line in wrong.iter().map(ToString::to_string) {
-            // An indented line is a command to copy, or quotes the file.
-            if line.starts_with(' ') { table::say(line) } else { table::sentence(line) }
-        }
+        wrong.iter().for_each(table::sentence_or_quotation);
         warnings.iter().for_each(|warning| table::sentence(format_args!("warning: {warning}")));
         if wrong.is_empty() {
             findings.advice.iter().for_each(|advice| table::sentence(format_args!("advice: {advice}")));

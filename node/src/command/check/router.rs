@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use serde_json::{Value, json};
-use standin_cluster::{RouterState, Status, summarise};
+use standin_cluster::{Status, summarise};
 
 use super::router_text;
 use crate::command::client::Client;
@@ -31,10 +31,7 @@ pub(super) fn check(only: Option<IpAddr>, socket: Option<&Path>, as_json: bool) 
             json!({ "right": right, "addresses": Vec::from_iter(findings.iter().map(to_json)) }),
         );
     } else {
-        let state = |one: &Finding| Some(before.address(one.address)?.router?.state);
-        let is_watched =
-            |state| matches!(state, RouterState::Answers | RouterState::TooMany | RouterState::LinkLocal);
-        router_text::print(&findings, findings.iter().all(|one| state(one).is_some_and(is_watched)));
+        router_text::print(&findings);
     }
     Ok(well_if(right))
 }

@@ -15,7 +15,7 @@ use crate::os::instance;
 const LISTED_MAX: usize = 8;
 
 /// Prints a paragraph for the addresses that share a verdict and a path. Faults are last, next to the prompt.
-pub(super) fn print(findings: &[Finding], is_watched: bool) {
+pub(super) fn print(findings: &[Finding]) {
     let mut groups = BTreeMap::<_, Vec<&Finding>>::new();
     for one in findings {
         groups.entry((one.verdict, one.destination, &one.path)).or_default().push(one);
@@ -39,12 +39,6 @@ pub(super) fn print(findings: &[Finding], is_watched: bool) {
             "Next step: if clients still get no answer, check this host's firewall, where the service listens, and \
              the router's filters.",
         );
-        if !is_watched && findings.iter().any(|one| one.verdict == Verdict::Answered) {
-            table::paragraph(
-                "Advice: if clients come through this router, repeat the test on each host while it holds the address. If \
-                 all are answered, set `watch-router = true` in its section, so that the status reports when that ends.",
-            );
-        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Telling a daemon that hangs from one that is busy, starting or gone.
 
 use std::fs;
-use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -10,6 +9,7 @@ use std::time::{Duration, Instant};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::socket::{getsockopt, sockopt::PeerCredentials};
 
+use crate::command::table;
 use crate::os::instance;
 use crate::os::lockfile;
 
@@ -62,10 +62,7 @@ pub(super) fn await_answer(stream: &UnixStream, answers: Answers, limit: Duratio
                 ));
             }
             (Activity::Busy, Answers::AtOnce) if !std::mem::replace(&mut has_warned, true) => {
-                let _ = writeln!(
-                    io::stderr(),
-                    "standin: the daemon is overloaded or hung; still waiting for its answer"
-                );
+                table::error("the daemon is overloaded or hung; still waiting for its answer");
             }
             (Activity::Busy | Activity::Idle, _) => {}
         }

@@ -62,6 +62,14 @@ pub(crate) fn is_forbidden(given: Option<&Path>) -> bool {
 impl Client {
     /// Connects to the first of the [`sockets`] that answers. A user who may not use it gets its read-only twin.
     pub(crate) fn open(given: Option<&Path>) -> Outcome<Self> {
+        let mut details = String::new();
+        Self::open_briefly(given, &mut details)
+            .map_err(|failure| Failure { what: failure.what + &details, ..failure })
+    }
+
+    /// The same with a failure of one line, for a message that quotes it. If no daemon answers, `details` gets the
+    /// further lines: the sockets that were tried, and the next step.
+    pub(crate) fn open_briefly(given: Option<&Path>, details: &mut String) -> Outcome<Self> {
         let is_default = given.is_none() && env::var_os("CTDB_SOCKET").is_none();
         let mut tried = String::new();
         for socket in sockets(given) {
@@ -97,7 +105,8 @@ impl Client {
             tried += &how_to_start();
         }
         let why = why.unwrap_or_else(not_running);
-        Err(Failure::no_daemon(format!("no daemon answers on this host: {why}{tried}")))
+        *details = tried;
+        Err(Failure::no_daemon(format!("no daemon answers on this host: {why}")))
     }
 
     fn connect(socket: &Path) -> io::Result<Self> {

@@ -16,7 +16,7 @@ use standin_cluster::Fence;
 use self::hosts::{Hosts, VIRTUAL_IP};
 use self::tour::Tour;
 use super::failure::{Failure, Outcome};
-use super::table::say;
+use super::table::sentence;
 
 /// Watch real failovers on this machine, without root
 ///
@@ -57,7 +57,7 @@ pub(crate) fn demo(options: &Demo, has_global_option: bool) -> Outcome {
     let no_page = |error| Failure::refused(format!("cannot serve the status page on loopback: {error}"));
     let listener = options.page.then(page::listen).transpose().map_err(no_page)?;
     sandbox::enter(&programs)?;
-    say(format_args!(
+    sentence(format_args!(
         "Starting {} hosts with real daemons, in private namespaces on this machine.\n\
          A client pings their virtual IP {VIRTUAL_IP} every {} ms.",
         options.nodes,
@@ -66,7 +66,7 @@ pub(crate) fn demo(options: &Demo, has_global_option: bool) -> Outcome {
     let hosts = Hosts::start(options.nodes, &programs.path, options.page)?;
     let url =
         listener.map(|listener| page::forward(listener, options.nodes as u8)).transpose().map_err(no_page)?;
-    url.iter().for_each(|url| say(format_args!("The status page is at {url}")));
+    url.iter().for_each(|url| sentence(format_args!("The status page is at {url}")));
     let events =
         pings::start().map_err(|error| Failure::refused(format!("cannot start the client: {error}")))?;
     let mut tour = Tour::begin(&hosts, events, start)?;
@@ -89,10 +89,10 @@ fn print_fences(hosts: &Hosts, is_root: bool) -> Outcome<()> {
             true => "the kernel drops the IP's packets",
             false => "a guard process removes the IP",
         };
-        say(format_args!("\nFence: {}. When a host's lease ends, {effect}.", fence.name()));
+        sentence(format_args!("\nFence: {}. When a host's lease ends, {effect}.", fence.name()));
     }
     if !is_root && !fences.contains(&Fence::Packets) {
-        say("The default fence, packets, fails over faster but needs root.");
+        sentence("The default fence, packets, fails over faster but needs root.");
     }
     Ok(())
 }

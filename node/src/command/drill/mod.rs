@@ -15,7 +15,6 @@ mod run;
 mod sudo;
 mod visit;
 
-use std::io::{self, Write as _};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -88,9 +87,7 @@ impl Output {
     fn say(self, text: impl std::fmt::Display) {
         match self {
             Self::Plain => table::indented(&text.to_string()),
-            Self::BesideJson => {
-                drop(writeln!(io::stderr(), "{text}"));
-            }
+            Self::BesideJson => table::indented_aside(&format!("{text}\n")),
             Self::Caller => privileged::send(&privileged::Event::Progress(text.to_string())),
         }
     }

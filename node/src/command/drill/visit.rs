@@ -179,7 +179,8 @@ impl Runner<'_> {
         }
         self.last_target = Some(target);
         move || {
-            let (mut client, start) = (Client::open(Some(&socket))?, Instant::now());
+            let (mut client, start) =
+                (Client::open_briefly(Some(&socket), &mut String::new())?, Instant::now());
             let answer = client.request(&Request::Move { address, node: target }, "the move has failed");
             claims::outwait(&mut client, answer, start, address, target)
         }

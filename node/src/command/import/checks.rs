@@ -88,8 +88,8 @@ pub(super) fn checks(
         } else if !may_be_role && users.iter().all(|(at, _)| runs_everywhere(&units[*at])) {
             Some("any-down")
         } else {
-            let what = "if this check should pass on all hosts, add `alarm = \"any-down\"`: otherwise a standby on which \
-                        it has never passed may go unreported";
+            let what = "if this check should pass on one host only, as for a primary, add `role = true`: otherwise it is \
+                        a risk that it is down on the standbys";
             notes.comment("name", place, what);
             None
         };

@@ -94,6 +94,7 @@ impl Probe {
         match self {
             Self::Program(words) => section.required("command", list(words)),
             Self::Shell(line) => section.required("command", quoted(line)),
+            // keepalived searches all of /proc, so it finds a container's process too.
             Self::Process(name) => {
                 section.required("process", quoted(name)).required("any-namespace", "true")
             }

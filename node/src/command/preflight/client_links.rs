@@ -87,8 +87,8 @@ pub(super) fn unasked_gateways(
         .map(|name| {
             format!(
                 "no beacons pass on {name}, and only `routes` names its gateway: if its switch port dies, the addresses stay \
-                 here (expected a link that passes EtherType 0x88B5, or a check that pings the gateway; `watch-router = true` \
-                 reports the fault)"
+                 here (expected a link that passes EtherType 0x88B5, or a check that pings the gateway; the status reports \
+                 the fault if the router answers pings)"
             )
         })
         .collect()

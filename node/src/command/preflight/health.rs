@@ -1,8 +1,8 @@
 //! One run of each health check on this host, and what its result means.
 //!
 //! Without `--run-checks`, only a command's syntax, its first program and that program's interpreter are verified. A
-//! failure is a warning, unless addresses name the check and it has `alarm = "never"` or `role = true`, or the local daemon knows it as
-//! a role that another node has now.
+//! failure is a warning, unless addresses name the check and it has `alarm = "never"` or `role = true`, or it has
+//! `alarm = "all-down"` and the local daemon knows that it passes on other nodes.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -61,6 +61,10 @@ pub(crate) fn run(
         } else {
             None
         };
+        let may_be_role = matches!(end, TrialEnd::Failed(_))
+            && !is_for_holder
+            && check.is_undeclared()
+            && is_for_addresses(&config, &check.name);
         let (up, is_warning, result) = match end {
             TrialEnd::Failed(why) if is_for_holder => {
                 (None, false, format!("down here, and counts only on the holder: {why}"))
@@ -88,7 +92,9 @@ pub(crate) fn run(
             }
             TrialEnd::Unknown(why) => (None, true, format!("not run: {why}")),
         };
-        let result = result + holder_advice(&config, check, running, up == Some(true));
+        let advice = holder_advice(&config, check, running, up == Some(true))
+            .or(may_be_role.then_some(". If it should pass on one node only, give it `role = true`"));
+        let result = result + advice.unwrap_or_default();
         let passed = if failure.is_some() { Some(false) } else { up };
         CheckResult { name: check.name.clone(), up, passed, failure, result, is_warning, target_warning }
     };
@@ -127,10 +133,10 @@ fn is_for_addresses(config: &Config, name: &String) -> bool {
     config.addresses.iter().any(|one| one.checks.contains(name) || one.weights.contains_key(name))
 }
 
-/// Whether the check has no alarm, or marks a role that other nodes have now.
+/// Whether `role` or `alarm` lets the check be down on this host now.
 fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -> bool {
     let is_up = |one: &CheckStatus| one.name == check.name && one.up == Some(true);
-    let is_role = |status: &Status| {
+    let passes_elsewhere = |status: &Status| {
         let up: Vec<_> = status.nodes.iter().filter(|node| node.checks.iter().any(is_up)).collect();
         !up.is_empty()
             && up.iter().all(|node| node.number != status.this_node)
@@ -143,7 +149,9 @@ fn may_be_down(config: &Config, check: &CheckConfig, running: Option<&Status>) -
     is_for_addresses(config, &check.name)
         && (check.alarm == Alarm::Never
             || check.role
-            || check.alarm != Alarm::AnyDown && running.is_some_and(is_role))
+            || check.alarm_is_explicit
+                && check.alarm == Alarm::AllDown
+                && running.is_some_and(passes_elsewhere))
 }
 
 /// A further sentence about an ordinary check that may test units, which start only after it has passed.
@@ -152,7 +160,7 @@ fn holder_advice(
     check: &CheckConfig,
     running: Option<&Status>,
     passes: bool,
-) -> &'static str {
+) -> Option<&'static str> {
     let mut units = config.addresses.iter().flat_map(|one| &one.units).collect::<BTreeSet<_>>().into_iter();
     let mut passes_without_units = || passes && units.all(|unit| services::unit_state(unit) == "inactive");
     if config.checks.contains(check)
@@ -162,9 +170,11 @@ fn holder_advice(
         && running.is_none_or(|status| !status.standby_checks.contains(&check.name))
         && !passes_without_units()
     {
-        ". If it tests a service in `units`, give it `only-on-holder = true`, or no standby can take over"
+        Some(
+            ". If it tests a service in `units`, give it `only-on-holder = true`, or no standby can take over",
+        )
     } else {
-        ""
+        None
     }
 }
 

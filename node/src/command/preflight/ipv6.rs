@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use standin_cluster::summarise;
 
 use super::Findings;
-use super::finding::AddFindings as _;
+use super::finding::{AddFindings as _, Fault, Finding};
 use crate::config::ClusterFile;
 use crate::config::host::Host;
 
@@ -37,7 +37,9 @@ pub(super) fn look_for_disabled(
         let list = if has_other || is_loaded { &mut findings.warnings } else { &mut findings.wrong };
         let addresses = summarise(addresses.into_iter()).unwrap_or_default();
         list.add_all(causes.into_iter().filter_map(|(name, cause)| {
-            Some(format!("IPv6 is switched off on {name}, so {addresses} cannot be added there: {}", cause?))
+            let what =
+                format!("IPv6 is switched off on {name}, so {addresses} cannot be added there: {}", cause?);
+            Some(Finding::of_fault(Fault::Ipv6Off { interface: name.clone() }, what))
         }));
     }
 }

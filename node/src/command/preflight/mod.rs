@@ -2,7 +2,7 @@
 //!
 //! | warning | not reported for | also from |
 //! |---|---|---|
-//! | another machine answers for an address | claimed addresses, and those that the local daemon's cluster serves. Without a local daemon, that machine may be another node | |
+//! | another machine answers for an address | claimed addresses, and those that the local daemon's cluster serves. Without a local daemon, that machine may be another node | `apply` and `reload`, which refuse a new address |
 //! | an address is in none of its interface's networks | `lo`; an interface without its own address of that family; claimed and link-local addresses; /32 and /128 with an `address-up` hook | `plan`, `reload`, the log |
 //! | a check tests the floating address that depends on it | the content of scripts. Only `check` and `plan` resolve host names | `plan`, `reload`, the log |
 //! | a file in `standin.d` does not end in `.toml` | hidden files, and endings such as `~`, `.bak` and `.disabled` | `plan` |
@@ -13,7 +13,7 @@ pub(super) mod health;
 mod http_ports;
 mod ipv6;
 mod network_manager;
-mod other_holders;
+pub(super) mod other_holders;
 mod peers;
 pub(super) mod unsafe_files;
 
@@ -40,9 +40,10 @@ use serde::Serialize;
 use standin_cluster::{CheckConfig, HostName, Status, summarise};
 use standin_leases::node_list_file;
 
-use self::finding::AddFindings as _;
 pub(crate) use self::finding::Finding;
+use self::finding::{AddFindings as _, Fault};
 use self::health::CheckResult;
+use self::other_holders::{Occupied, OtherHolders};
 use super::client::Client;
 
 /// What was found.
@@ -58,6 +59,8 @@ pub(crate) struct Findings {
     pub(crate) expected: Vec<Finding>,
     /// How a correct setup could be safer.
     pub(crate) advice: Vec<String>,
+    /// Who else has the addresses.
+    pub(crate) other_holders: OtherHolders,
     /// The result of each health check.
     pub(crate) checks: Vec<CheckResult>,
     /// How each unit would be watched.
@@ -238,7 +241,7 @@ fn on_this_host(
         return findings;
     };
     if let Some(why) = role.instance_refusal() {
-        findings.wrong.add(format!("{}: {why}", path.display()));
+        findings.wrong.add(Finding { place: Some(path.display().to_string()), ..why.into() });
         return findings;
     }
     findings.unsafe_files.add_all(unsafe_files::refusals(stored, file, running));
@@ -297,12 +300,14 @@ fn on_this_host(
         let is_safe = findings.unsafe_files.is_empty();
         findings.checks = health::run(file, running, |check| is_safe && may_run(check));
         findings.warnings.add_all(findings.checks.iter().flat_map(CheckResult::warnings));
+        let is_unserved = |address| running.is_none_or(|status| status.holder(address).is_none());
+        findings.other_holders = OtherHolders::search(file, &host, is_unserved);
         let list = if expected.contains(&Kind::OtherHolder) {
             &mut expected_holders
         } else {
             &mut findings.warnings
         };
-        list.add_all(other_holders::warnings(file, &host, running));
+        list.add_all(findings.other_holders.warnings());
         if running.is_none() {
             look_for_addresses(file, &host, &served, &mut findings);
         }
@@ -376,6 +381,27 @@ pub(super) fn address_warnings(path: &Path, file: &ClusterFile, running: &Status
     let subnets = subnet_warnings(&file, &host, Some(running));
     let unchosen = findings.wrong.iter().map(ToString::to_string).collect();
     [unchosen, file.floating_target_warnings(), subnets, Vec::from_iter(left)].concat()
+}
+
+/// The addresses that the file adds for this host, although another machine has them. Without `asks_neighbours`, only a
+/// gateway is found.
+pub(super) fn occupied_new_addresses(
+    file: &ClusterFile,
+    running: &Status,
+    asks_neighbours: bool,
+) -> Vec<Occupied> {
+    let host = Host::read().unwrap_or_default();
+    let mut file = file.clone();
+    file.choose_interfaces(&host, floating(Some(running)));
+    let role = file.role_of(&host);
+    if role.node.is_none() || role.is_witness {
+        return Vec::new();
+    }
+
+    let loaded: BTreeSet<_> = floating(Some(running)).collect();
+    let is_new = |address| !loaded.contains(&address);
+    let should_ask = |address| asks_neighbours && is_new(address);
+    OtherHolders::search(&file.own_part(role.node), &host, should_ask).occupied(is_new)
 }
 
 fn floating(running: Option<&Status>) -> impl Iterator<Item = IpAddr> {
@@ -459,20 +485,21 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
             here => format!("serves {}", joined(here, ", ")),
         };
         let is_read = || name == "ctdbd" || name == "keepalived" && other_programs::can_read_keepalived();
+        let conflict = |what| Finding::of_fault(Fault::OtherProgram { name: name.to_owned() }, what);
         if addresses.is_empty() && is_read() {
             // It only keeps Samba's databases, or does what is not VRRP.
         } else if !has_common {
             findings.warnings.add(format!("{name} runs here too, and {serves}"));
         } else if name == "ctdbd" {
-            findings.wrong.add(format!(
+            findings.wrong.add(conflict(format!(
                 "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
                  public_addresses to run both, as docs/ctdb/samba.md explains"
-            ));
+            )));
         } else {
-            findings.wrong.add(format!(
+            findings.wrong.add(conflict(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
                  docs/guides/migrate.md explains how to switch over"
-            ));
+            )));
         }
         all.extend(here);
     }

@@ -131,7 +131,7 @@ pub(crate) fn nagios(status: Outcome<Status>) -> u8 {
         }
         Err(failure) => (Code::Unknown, failure.what),
     };
-    table::say(format_args!("{}: {}", code.word(), text.replace('\n', " ")));
+    table::say(nagios::line(code, &text));
     code as u8
 }
 

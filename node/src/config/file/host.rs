@@ -112,6 +112,13 @@ fn gateways() -> Vec<(IpAddr, String)> {
     all.filter(|(gateway, _)| !gateway.is_unspecified()).collect()
 }
 
+impl Host {
+    /// Whether a default route leads through this address.
+    pub(crate) fn has_gateway(&self, public: &PublicAddress) -> bool {
+        self.gateways.contains(&public.address) || find_on(&self.link_local_gateways, public).is_some()
+    }
+}
+
 impl ClusterFile {
     /// Addresses that are this host's gateway, or have other network bits than its own in that network, one for each section.
     /// An address that is alone in its network (/32, /128) is not odd.
@@ -121,7 +128,7 @@ impl ClusterFile {
         let own: Vec<_> = host.bits.iter().filter(|(address, _)| !public.contains(*address)).collect();
         let odd = |one: &Address| {
             let (line, PublicAddress { address, bits, interfaces }) = (one.line, &one.public);
-            if host.gateways.contains(address) || find_on(&host.link_local_gateways, &one.public).is_some() {
+            if host.has_gateway(&one.public) {
                 let finding = Finding::new(line, format!("{address} is the gateway of this host"));
                 return Some(finding.expecting("an address that no other device has"));
             }

@@ -200,8 +200,6 @@ pub struct Check {
     pub alarm: Option<Alarm>,
     /// Whether it should pass on one node only.
     pub role: bool,
-    /// Whether the file says `any-namespace = false`.
-    pub host_namespace_only: bool,
     /// Whether it runs only while this node holds an address that depends on it.
     pub only_on_holder: bool,
     /// The option `start-within`, if it is set.
@@ -347,7 +345,6 @@ impl Default for Check {
             invert: false,
             alarm: None,
             role: false,
-            host_namespace_only: false,
             only_on_holder: false,
             start_within: None,
         }

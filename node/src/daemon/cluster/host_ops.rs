@@ -31,8 +31,7 @@ use super::start::Extension;
 use super::upkeep::AddressUpkeep;
 use super::views::{Schedule, Views};
 use super::{
-    beacon_record, claims, commands, failed_starts, kept_connections, last_held, served_until, shared_checks,
-    started_mark,
+    beacon_record, claims, commands, failed_starts, kept_connections, last_held, served_until, started_mark,
 };
 use crate::checks::probes::Probes;
 use crate::checks::units;
@@ -174,7 +173,6 @@ impl<E: Extension> ClusterHostOps<E> {
         let Some(loaded) = self.work.loaded.take() else { return };
         self.extension.activated(&loaded.file.own_part(loaded.node), loaded.is_witness);
         self.probes.retain(|name| loaded.file.checks.iter().any(|check| check.name == name));
-        self.probes.configure(&loaded.file);
         self.beacons.set_nodes(&loaded.file.nodes, self.address);
         self.recorder.reloaded(loaded.file.recorder);
         self.relay.set_ring(self.recorder.ring());
@@ -304,7 +302,6 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
             Job::StoreServedUntil(until) => self.work.served_until = Some(until),
-            Job::StoreSharedChecks(names) => self.spawn(job, shared_checks::store(&names, &self.active.file)),
             Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store(lines)),
             Job::StoreBeaconRecord(record) => self.spawn(job, beacon_record::store(&record)),
             Job::StoreLastHeld(addresses) => last_held::store(addresses),
@@ -392,7 +389,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 self.spawn(job, neighbours::listen(kernel.net, networks).map(Done::NeighbourHeard));
             }
             Job::WatchRouters(queries) => {
-                self.spawn(job, router_probe::watch(kernel.net, queries).map(Done::Routers));
+                let floating = Arc::clone(&self.active.floating);
+                self.spawn(job, router_probe::watch(kernel.net, queries, floating).map(Done::Routers));
             }
             Job::RecordMoves(moves) => self.moves.record(moves.into_iter().map(|one| self.views.record(one))),
             Job::Respond(request, response) => self.respond(request, response),

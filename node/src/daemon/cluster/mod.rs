@@ -36,7 +36,6 @@ pub(crate) mod log;
 mod newest_text;
 mod protection;
 mod served_until;
-mod shared_checks;
 mod silent_faults;
 pub mod start;
 mod started_mark;

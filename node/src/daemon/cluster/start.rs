@@ -20,10 +20,7 @@ use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
 use super::host_ops::{ClusterHostOps, Work, read_serial};
 use super::views::Views;
-use super::{
-    beacon_record, failed_starts, kept_connections, last_held, served_until, shared_checks, started_mark,
-    upkeep,
-};
+use super::{beacon_record, failed_starts, kept_connections, last_held, served_until, started_mark, upkeep};
 use crate::checks::probes::Probes;
 use crate::checks::unsafe_files::{self, Executables};
 use crate::checks::{late_network, next_start};
@@ -112,11 +109,14 @@ fn start(
     let (guard, owner) = if instance::name().is_some() { (None, None) } else { take_over_host()? };
     // A failure shows when a file is written there.
     let _ = fs::create_dir_all(instance::state_directory());
+    // Releases up to 0.8.0 have left these public, with digests against which a check's password can be tested.
+    for name in ["shared-checks", "shared-checks.standind-new"] {
+        let _ = fs::remove_file(instance::state_directory().join(name));
+    }
     let mut startup = Startup::new(address, config);
     startup.port = port;
     maintenance_files::read(&mut startup);
     startup.kept_connections = kept_connections::take();
-    startup.shared_checks = shared_checks::read(&startup.config.checks);
     startup.served_until = served_until::take();
     startup.failed_starts = failed_starts::read();
     startup.beacon_record = Some(beacon_record::read());
@@ -247,9 +247,7 @@ async fn drive<E: Extension>(
     let views = Views::new(metrics, &active.file, &records, clock, facts.clone());
     drop(records);
     let machine = extension.wrap(Cluster::new(startup));
-    let probes =
-        Rc::new(Probes::new(facts.clone(), instance::state_directory()).with_launcher(launcher.clone()));
-    probes.configure(&active.file);
+    let probes = Rc::new(Probes::new(facts.clone()).with_launcher(launcher.clone()));
     let guard = guard.map(|guard| GuardSupervisor::with_launcher(guard, Some(launcher.clone())));
     let host = ClusterHostOps {
         key: KeyGuard::new(active.key.clone(), instance::run_directory().into()),

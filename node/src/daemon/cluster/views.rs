@@ -198,7 +198,7 @@ fn snapshot(status: &Status, lease_left: Duration) -> Snapshot {
             .collect(),
         lease_left: Some(lease_left),
         fence: status.fence.map(|fence| {
-            // The metric has it as a label.
+            // A public label: the packet fence's errors name interfaces and the kernel's answers, but no command or path.
             let fallback = this.and_then(|node| node.fence_fallback.as_ref());
             (fence.name(), fallback.map(|why| why.for_operator().to_owned()))
         }),

@@ -1,9 +1,7 @@
 //! Files: read whole, and written so that a power loss leaves the old or the new one.
 
 use std::collections::BTreeMap;
-use std::fs::Permissions;
 use std::io::{self, Read};
-use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -218,27 +216,8 @@ fn start_of(pipe: Option<impl Read>, bytes_max: u64) -> Vec<u8> {
 /// As [`FileError`] says; the old content is there then, or the new one where a power loss may
 /// undo that.
 pub async fn write(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    write_with_mode(path, content, 0o666).await
-}
-
-/// As [`write()`], for a file that only its owner may read.
-pub(crate) async fn write_private(path: &Path, content: &[u8]) -> Result<(), FileError> {
-    write_with_mode(path, content, 0o600).await
-}
-
-/// Takes other users' access to a file away, and removes what an interrupted write of an earlier release has left. Blocks.
-pub(crate) fn make_private(path: &Path) {
-    let _ = std::fs::remove_file(path.with_added_extension("standind-new"));
-    if let Err(error) = std::fs::set_permissions(path, Permissions::from_mode(0o600))
-        && error.kind() != io::ErrorKind::NotFound
-    {
-        tracing::debug!(path = %path.display(), "cannot be made private: {error}");
-    }
-}
-
-async fn write_with_mode(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
     let content = content.to_vec();
-    write_with(path, move |path| atomic_file::replace(path, &content, mode, Durability::Durable)).await
+    write_with(path, move |path| atomic_file::replace(path, &content, 0o666, Durability::Durable)).await
 }
 
 /// Runs `write` on another thread, and keeps track of whether the file is failing.
@@ -335,24 +314,5 @@ mod tests {
         ] {
             assert_eq!(run(command), Err(wanted.to_owned()), "{command}");
         }
-    }
-
-    #[tokio::test]
-    async fn a_public_file_becomes_private_and_stays_so() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("digests");
-        let mode = || std::fs::metadata(&path).unwrap().permissions().mode() & 0o777;
-        let leftover = path.with_added_extension("standind-new");
-        for public in [&path, &leftover] {
-            std::fs::write(public, "old").unwrap();
-            std::fs::set_permissions(public, Permissions::from_mode(0o644)).unwrap();
-        }
-
-        make_private(&path);
-        assert_eq!(mode(), 0o600);
-        assert!(!leftover.exists());
-
-        write_private(&path, b"new").await.unwrap();
-        assert_eq!(mode(), 0o600);
     }
 }

@@ -139,6 +139,9 @@ impl<M: Simulated> View<'_, M> {
             | Claim::Risk(at, _)
             | Claim::NoRisk(at)
             | Claim::ShutDown(at, _) => self.shown(at, |status| self.findings(status)),
+            Claim::Verdict(at, _) => {
+                self.shown(at, |status| format!("{:?}; {}", status.level(), self.findings(status)))
+            }
         }
     }
 

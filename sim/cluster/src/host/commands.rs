@@ -1,7 +1,7 @@
 //! When and how a simulated host's checks and hooks end.
 
 use standin_base::time::Duration;
-use standin_cluster::{CheckConfig, CommandEnd, Config, Done, Private, Probe};
+use standin_cluster::{CommandEnd, Done, Private, Probe};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::scripts::ScriptFault;
 use standin_sim_engine::world::{News, World};
@@ -111,13 +111,4 @@ fn command(takes: Duration, fault: Option<ScriptFault>, timeout: Duration) -> (D
     };
     let end = if takes < timeout { CommandEnd::Exited(status) } else { CommandEnd::TimedOut };
     (takes.min(timeout), Done::Command(end, Private::default()))
-}
-
-/// The names of the `stored` checks that have the same probe in `config`.
-pub(super) fn unchanged_checks(stored: &[CheckConfig], config: &Config) -> Vec<String> {
-    let is_same = |one: &CheckConfig, other: &CheckConfig| {
-        (&one.name, &one.probe, one.invert) == (&other.name, &other.probe, other.invert)
-    };
-    let unchanged = stored.iter().filter(|one| config.checks.iter().any(|other| is_same(one, other)));
-    unchanged.map(|one| one.name.clone()).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_cluster::{BeaconRecord, CheckConfig, Config, MoveRecord};
+use standin_cluster::{BeaconRecord, Config, MoveRecord};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
@@ -35,7 +35,6 @@ pub(crate) struct Files {
     pub(super) last_servers: BTreeMap<IpAddr, IpAddr>,
     /// The sockets that the last daemon has left, until the next one has read that.
     pub(super) kept_connections: BTreeMap<IpAddr, i64>,
-    pub(super) shared_checks: Vec<CheckConfig>,
     pub(super) failed_starts: Vec<String>,
     pub(crate) beacon_record: BeaconRecord,
     pub(crate) last_held: BTreeSet<IpAddr>,

@@ -64,7 +64,13 @@ impl<'l> Script<'l> {
 /// A check passes on one host only, like the primary of a database, and then on others. Meanwhile it may pass on none or on
 /// two, a daemon may restart, and the files may change.
 pub(super) fn switch_roles(it: &mut Script<'_>) {
-    let (check, servers) = (it.pick(&it.address_checks()), it.servers());
+    let mut checks = it.address_checks();
+    let is_role = |name: &&String| it.config().checks.iter().any(|check| check.role && check.name == **name);
+    // Otherwise the operator has forgotten `role = true`.
+    if checks.iter().any(is_role) {
+        checks.retain(is_role);
+    }
+    let (check, servers) = (it.pick(&checks), it.servers());
     let mut primary = it.pick(&servers);
     for host in without(&servers, &[primary]) {
         it.say(&format!("check-fail {host} {check}"));

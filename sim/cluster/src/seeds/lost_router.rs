@@ -24,10 +24,15 @@ pub(super) fn lost_router(it: &mut Script<'_>) {
     if it.config().addresses.iter().all(|one| one.watch_router.is_none()) {
         it.wait(25_000, 42_000);
     }
-    let (verb, who) =
-        (it.pick(&["default-route-del", "default-route-del", "gateway-ignore"]), host.to_string());
+    let verb = it.pick(&["default-route-del", "default-route-del", "gateway-ignore", "gateway-stale"]);
+    let who = host.to_string();
     let who = it.pick(&["all", &who]);
     it.during(&format!("{verb} {who}"), |it| {
+        // The next holder has only the report of this one.
+        if verb != "default-route-del" && it.rng.chance(500_000) {
+            let holder = it.pick(&it.servers());
+            it.say(&format!("drain {holder} for 50s"));
+        }
         it.wait(25_000, 45_000);
         if let Some(next) =
             [format!("reload {host}"), format!("drain {host} for 3s")].get(it.rng.below(4) as usize)

@@ -131,6 +131,9 @@ impl fmt::Display for Verb {
                 write!(f, "endpoint-{} {who}", if *is_free { "free" } else { "block" })
             }
             Self::Uplink(who, works) => write!(f, "uplink-{} {who}", if *works { "up" } else { "down" }),
+            Self::GatewayEntries(who, are_fresh) => {
+                write!(f, "gateway-{} {who}", if *are_fresh { "fresh" } else { "stale" })
+            }
             Self::Gateway(who, answers) => {
                 write!(f, "gateway-{} {who}", if *answers { "answer" } else { "ignore" })
             }

@@ -49,7 +49,6 @@ const EXHAUSTIVE: &[&str] = &[
 const LIVE_UNITS: &[&str] = &[
     "a_command_that_misbehaves",
     "a_command_runs_as_its_user",
-    "a_container_counts_until_the_host_has_run_the_process",
     "a_stopped_process_and_one_in_another_namespace_do_not_count",
     "a_split_brain_fails_the_run",
     "https_checks_accept_p521",

@@ -49,7 +49,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .says(&[
             "The checks that must be up on the node that serves this address. A check that any address names here or in",
             "`weights` no longer counts for the whole node. This and the next three options apply to the whole group.",
-            "For a service that runs on every node, give the check `alarm = \"any-down\"`.",
+            "If a check should pass on one node only, give it `role = true`.",
         ])
         .read(address_checks::required),
     Spec::new("priority")
@@ -125,11 +125,11 @@ pub(super) const ADDRESS: &[Spec] = &[
         .read(|value, parsed| super::commands::own_hook(value, parsed, |address| &mut address.on_state)),
     Spec::new("watch-router")
         .takes_unquoted("true or false")
-        .unset("a route that the holder has lost is reported, and no packet is sent", "true")
+        .unset("a lost route is reported, and so is a router that has stopped answering", "true")
         .says(&[
-            "What the holder reports about the way to clients in other networks; it never moves the address. Set true once",
-            "`standin check --router` is answered on every host: it is then a risk if the route or the router's answers are",
-            "missing for 30 s. With false nothing is watched. See docs/guides/reachability.md.",
+            "What the holder reports about the way to clients in other networks; it never moves the address. The holder pings",
+            "its first router. With true it is a risk if the route or the answers are missing for 30 s, even if they have",
+            "never been there. With false nothing is watched or sent. See docs/guides/reachability.md.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.address().watch_router = Some(yes))),
     Spec::new("deprecated")

@@ -68,22 +68,22 @@ pub(super) const CHECK: &[Spec] = &[
         .unset("like \"all-down\", with the additions above", "\"all-down\"")
         .says(&[
             "When a check that addresses name is a problem in the status, the log and the metrics:",
-            "  all-down  while it is up on no node; for a check that passes on one node only, such as a primary",
+            "  all-down  while it is up on no node; for a check that passes on some nodes only, such as a replica",
             "  any-down  while it is down on any node; for a service that runs on all of them",
             "  never     for a check that may be down everywhere",
-            "Without this and `role`, and once the check has passed on several nodes at once, it is also a risk while it is down",
-            "on the standbys, and a problem while it is down on the node that serves its address.",
+            "Without this and `role`, it is also a risk while the check is down on the standbys, and a problem while it is down",
+            "on the node that serves its address.",
         ])
         .read(|value, parsed| value.one_of(&Alarm::NAMES).map(|alarm| parsed.check().alarm = Some(alarm))),
     super::services::ONLY_ON_HOLDER,
     super::services::START_WITHIN,
     Spec::new("role")
         .takes_unquoted("true or false")
-        .unset("guessed from the check's results", "true")
+        .unset("false", "true")
         .says(&[
             "Whether a check that addresses name should pass on one node only, as for a database's primary. It is then no",
             "risk that it is down on the standbys. It is a problem while it passes on several nodes for longer than",
-            "`every` + `timeout` + 5 s. For the opposite, set `alarm = \"any-down\"`.",
+            "`every` + `timeout` + 5 s. A move that follows the role is no failover, and does not count as flapping.",
         ])
         .read(|value, parsed| {
             let check = parsed.check();

@@ -41,8 +41,8 @@ pub(super) const COMMANDS: &[Spec] = &[
         .unset("nothing is run", "\"/usr/local/bin/check-down\"")
         .says(&[
             "Run when a check is down on this node, also on a standby, and also if only an address names it. STANDIN_CHECK is",
-            "its name. It does not run for a check with `only-on-holder`, nor for one that the status treats as a role, unless",
-            "that cannot be run. It runs in order with `fit` and `unfit`, and is skipped if the check is up again by its turn.",
+            "its name. It does not run for a check with `only-on-holder`, nor for one that `role` or `alarm` lets be down on",
+            "standbys, unless that cannot be run. It runs in order with `fit` and `unfit`, and is skipped if the check is up again by its turn.",
         ])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.check_down = Some(command))),
     Spec::new("check-up")

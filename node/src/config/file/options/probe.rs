@@ -72,14 +72,12 @@ pub(super) const PROBE: &[Spec] = &[
         }),
     Spec::new("any-namespace")
         .takes_unquoted("true or false")
-        .unset("they count, with a warning, until the host itself has run such a process", "false")
+        .unset("they do not count", "false")
         .says(&["With `process`: whether processes in other network namespaces, such as containers, count too."])
         .read(|value, parsed| {
             let Test::Process(name) = parsed.check().test.clone() else { return Err(needs("process")) };
             if value.yes_no()? {
                 parsed.check().test = Test::Other(Probe::ProcessAnywhere(name));
-            } else {
-                parsed.check().host_namespace_only = true;
             }
             Ok(())
         }),

@@ -13,7 +13,7 @@ use super::timeline::{Present, Span};
 use super::{Snapshot, document, viewer};
 use crate::config::words::joined;
 use crate::report::verdict::Verdict;
-use crate::report::{OnDisk, Tone, findings, nodes, notes};
+use crate::report::{OnDisk, Tone, findings, nodes, notes, services};
 
 const MOVES_SHOWN: usize = 20;
 /// A row that only the search shows has no more, which bounds the size of the answer.
@@ -82,6 +82,7 @@ fn node_json(status: &Status, node: &NodeStatus, open_port: Option<u16>) -> Valu
         (node.number == status.this_node, "this host"),
     ];
     let tone = match node.problems.is_empty() {
+        true if services::missing_on(status, node).is_some() => Tone::Bad,
         true => Tone::Good,
         false if node.is_in_maintenance() => Tone::Planned,
         false => Tone::Bad,

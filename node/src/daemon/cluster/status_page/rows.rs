@@ -99,7 +99,7 @@ fn state(status: &Status, one: &AddressStatus, groups: &BTreeMap<&String, Vec<u3
     let problem = problem(status, one);
     let lacks_standby =
         standbys.is_empty() && !one.follows_role && obstacles.iter().any(|(node, _)| one.permits(*node));
-    let is_starting = one.service_outage.as_ref().is_some_and(|outage| !outage.is_problem());
+    let is_starting = one.service_outage.is_some() && !one.lacks_service();
     let tone = match present {
         Present::Unavailable(..) if is_starting => Tone::Planned,
         Present::Unavailable(..) | Present::Unserved => Tone::Bad,

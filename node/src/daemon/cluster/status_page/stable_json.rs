@@ -8,15 +8,11 @@ use std::ops::Not;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use standin_cluster::{
-    AddressStatus, Audience, HostName, Level, NodeStatus, Problem, Reader, Risk, Status, Warning,
-};
+use standin_cluster::{AddressStatus, HostName, Level, NodeStatus, Problem, Risk, Status, Warning};
 
-use super::{Snapshot, rows};
+use super::{Snapshot, rows, viewer};
 use crate::report::verdict::Verdict;
 use crate::report::{OnDisk, is_paused, next_steps, nodes, risks, times, warnings};
-
-const READER: Reader<'_> = Reader { audience: Audience::Page, instance: None };
 
 #[derive(Serialize)]
 struct PublicStatus<'a> {
@@ -90,7 +86,7 @@ pub(super) fn build(snapshot: &Snapshot) -> Value {
     let status = &snapshot.status;
     let on_disk = OnDisk { reload_error: None, renumbering: snapshot.renumbering };
     let Verdict { level, sentence, .. } = Verdict::of(status);
-    let risks = risks::all(status, READER);
+    let risks = risks::all(status, viewer());
 
     let mut since = BTreeMap::new();
     for row in rows::rows(snapshot) {
@@ -105,16 +101,16 @@ pub(super) fn build(snapshot: &Snapshot) -> Value {
         addresses: addresses.collect(),
         holders_unknown: !status.knows_holders(),
         majority: status.majority,
-        next_steps: next_steps::sentences(status, READER),
+        next_steps: next_steps::sentences(status, viewer()),
         nodes: status.nodes.iter().map(|node| public_node(status, node)).collect(),
         paused: is_paused(status),
         protected: status.protected,
         quorum_lost: status.quorum_lost,
         risk_kinds: risks.iter().map(Risk::kind).collect(),
-        risks: risks.iter().map(|risk| risk.describe(READER)).collect(),
+        risks: risks.iter().map(|risk| risk.describe(viewer())).collect(),
         this_node: status.this_node,
         trouble_kinds: status.warnings.iter().map(Warning::kind).collect(),
-        troubles: warnings::sentences(status, &on_disk, READER),
+        troubles: warnings::sentences(status, &on_disk, viewer()),
         unavailable: status.unavailable().collect(),
         unserved: status.unserved().collect(),
         verdict: PublicVerdict { level, sentence },
@@ -131,7 +127,7 @@ fn public_node<'a>(status: &Status, node: &'a NodeStatus) -> PublicNode<'a> {
         name: node.host_name,
         number: node.number,
         problem_kinds: node.problems.iter().map(Problem::kind).collect(),
-        problems: nodes::problems(status, node, READER),
+        problems: nodes::problems(status, node, viewer()),
         up: node.up,
         version: node.version.as_deref(),
         witness: node.witness,

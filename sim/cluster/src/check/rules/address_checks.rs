@@ -24,7 +24,7 @@ use crate::options::{is_for_addresses, members_of_group};
 use crate::provider::may_lack_answer;
 
 /// For how long a role's check may pass on two nodes, beyond its next result.
-pub(super) const SWITCHOVER: Duration = Duration::from_secs(5);
+const SWITCHOVER: Duration = Duration::from_secs(5);
 
 /// What the sections of an address's group ask of a node.
 pub(super) struct Demands<'a> {
@@ -148,6 +148,11 @@ pub(super) fn check_holder(
     })
 }
 
+/// Whether the file says that a check of addresses may be down on their standbys.
+pub(super) fn may_be_down_on_standbys(check: &CheckConfig) -> bool {
+    check.role || check.alarm == Alarm::Never || check.alarm_is_explicit && check.alarm == Alarm::AllDown
+}
+
 /// A declared role is a problem exactly while its check has passed on several nodes for longer than a switchover takes.
 fn check_roles(
     seen: &Observer,
@@ -214,7 +219,7 @@ pub(super) fn check_alarms(
         let (Warning::CheckDownEverywhere { check, .. } | Warning::CheckDown { check, .. }) = warning else {
             return None;
         };
-        // Without `alarm` it depends on the check's past whether it may be down on the holder of its address.
+        // Without `alarm` and `role`, it is also a problem that a check is down on the holder of its address.
         let is_optional =
             matches!(warning, Warning::CheckDown { node, .. } if is_down_on_holder(check, node));
         (!is_optional).then_some(check)

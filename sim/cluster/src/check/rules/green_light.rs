@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use standin_base::sorted::SortedMap;
 use standin_base::time::Duration;
 use standin_cluster::{Alarm, CheckConfig, Config};
 use standin_sim_engine::check::Violation;
@@ -15,7 +14,7 @@ use standin_sim_engine::world::host::Pace;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::time::Moment;
 
-use super::address_checks::SWITCHOVER;
+use super::address_checks::may_be_down_on_standbys;
 use crate::check::observe::assumptions::Assumption;
 use crate::check::observe::faults::{self, fails_on_demand};
 use crate::check::observe::host_set::HostSet;
@@ -48,8 +47,6 @@ pub(super) struct GreenLight {
     misled: BTreeMap<IpAddr, Moment>,
     /// A tick counts as checked if no address is excused.
     coverage: Coverage,
-    /// When each check was last surely up on several nodes, so that it marks no role.
-    shared: SortedMap<String, Moment>,
     /// The number of steps before the last trial, and of trials.
     tried: (u64, u32),
     looked: u64,
@@ -159,32 +156,6 @@ impl GreenLight {
         self.coverage.count(is_checked);
     }
 
-    fn follow_checks(&mut self, seen: &Observer, recently: Moment) {
-        let Some((nodes, file)) = seen.agreed(recently) else { return };
-        for CheckConfig { name, every, timeout, .. } in &file.checks {
-            let overlap = *every + *timeout + SWITCHOVER;
-            let is_up = |host, from| seen.hosts.get(host).eligibility.is_up(name, from) == Some(true);
-            let always = (nodes & seen.hosts.steady(recently)).filter(|host| is_up(host, Moment::START));
-            let from = before(recently, overlap).filter(|from| seen.agreed(*from).is_some());
-            let long = from.map(|from| (nodes & seen.hosts.steady(from)).filter(|host| is_up(host, from)));
-            if always.len() > 1 || long.is_some_and(|hosts| hosts.len() > 1) {
-                self.shared.insert(name.clone(), recently);
-            }
-        }
-    }
-
-    /// Whether a host may take an address for one that follows a role, or is told to be quiet about it.
-    fn may_follow_role(&self, seen: &Observer, host: HostId, address: IpAddr) -> bool {
-        let it = seen.hosts.get(host);
-        required(&it.file, address).any(|check| {
-            check.role
-                || check.alarm == Alarm::Never
-                || check.alarm_is_explicit && check.alarm == Alarm::AllDown
-                || self.shared.get(&check.name).is_none_or(|at| *at < it.loaded)
-                    && members_of_group(&it.file, address).all(|one| one.units.is_empty())
-        })
-    }
-
     fn check_served(
         &self,
         seen: &Observer,
@@ -207,7 +178,7 @@ impl GreenLight {
         Ok(())
     }
 
-    fn check_redundant(&self, seen: &Observer, world: &World<impl Simulated>, at: HostId) -> Verdict {
+    fn check_redundant(seen: &Observer, world: &World<impl Simulated>, at: HostId) -> Verdict {
         let it = seen.hosts.get(at);
         let nodes = it.nodes.value & seen.hosts.everyone();
         let servers = nodes.filter(|host| !it.file.witnesses.contains(&seen.layout.address(host)));
@@ -232,7 +203,7 @@ impl GreenLight {
                 world.client_served_by(*address).is_some()
                     && !rest.is_empty()
                     && !rest.iter().any(is_hidden)
-                    && !self.may_follow_role(seen, at, *address)
+                    && !required(&it.file, *address).any(may_be_down_on_standbys)
             };
             let promised = it.file.addresses.iter().map(|one| one.address).filter(is_promised).collect();
             let limit = limit + slowdown(world, nodes.without(victim));
@@ -299,7 +270,6 @@ impl Rule for GreenLight {
             healthy.set(now, status.is_some());
             riskless.set(now, status.is_some_and(|it| it.risks().is_empty()));
         }
-        self.follow_checks(seen, recently);
         let Some(from) = before(now, allowance(seen)) else { return Ok(()) };
         let showing = |which: usize| {
             world.members().filter(|at| self.shown[at.index()][which].was(true, from)).collect::<HostSet>()
@@ -313,7 +283,7 @@ impl Rule for GreenLight {
             return Ok(());
         };
         self.tried = (seen.steps, self.tried.1 + 1);
-        self.check_redundant(seen, world, at)
+        Self::check_redundant(seen, world, at)
     }
 
     fn looked(&self) -> u64 {

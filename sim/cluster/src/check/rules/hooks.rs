@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use standin_base::time::Duration;
-use standin_cluster::{Alarm, HookConfig, Notice, Warning};
+use standin_cluster::{HookConfig, Notice, Warning};
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
 use standin_sim_engine::world::ids::HostId;
 
+use super::address_checks::may_be_down_on_standbys;
 use super::masters::Masters;
 use crate::check::observe::observer::{Daemon, Holders, Observer};
 use crate::check::observe::timeline::before;
@@ -102,7 +103,7 @@ fn check_states(seen: &Observer, world: &World<impl Simulated>, host: HostId, ma
     Ok(())
 }
 
-/// Compares the last `check-down` or `check-up` of each check with its service. Checks whose role is guessed are left out.
+/// Compares the last `check-down` or `check-up` of each check with its service. Those that may be down on standbys need no `check-down`.
 fn check_reports(
     seen: &Observer,
     world: &World<impl Simulated>,
@@ -123,7 +124,7 @@ fn check_reports(
         && it.loaded < from
         && activity.hook_log.runs.iter().rev().take(2).all(|run| run.time.end < from);
     for check in it.file.checks.iter().filter(|_| is_settled) {
-        let is_service = !is_for_addresses(&it.file, &check.name) || check.alarm == Alarm::AnyDown;
+        let is_service = !is_for_addresses(&it.file, &check.name) || !may_be_down_on_standbys(check);
         let is_reported = down.contains(&check.name);
         let is_wrong = match it.eligibility.is_up(&check.name, from) {
             Some(true) => is_reported && !removed.contains(&(host, check.name.clone())),

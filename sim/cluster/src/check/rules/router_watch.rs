@@ -1,6 +1,6 @@
 //! `watch-router` reports what the client behind the gateway suffers, and nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
@@ -15,15 +15,17 @@ use crate::check::observe::observer::Observer;
 use crate::check::{Rule, Verdict};
 use crate::daemon::Simulated;
 use crate::host;
-use crate::reach::{answers_routed_client, reaches_gateway};
+use crate::reach::{answers_routed_client, gateway_delivers_to, has_default_route, reaches_gateway};
 
 /// The manual's time until a report. A route that has lasted this long is expected.
 const REPORTED_WITHIN: Duration = Duration::from_secs(40);
 /// A risk needs an outage that began at least this long ago, and ends this long after it. Clocks may be 5 % off.
 const NOT_BEFORE: Duration = Duration::from_secs(25);
 const ENDS_WITHIN: Duration = Duration::from_secs(8);
-/// So many addresses of a file are judged. They all get pings.
+/// So many addresses of a file are judged.
 const FOLLOWED: usize = 4;
+/// So many addresses of a host send pings.
+const PINGS_MAX: usize = 20;
 /// A status is costly, so it is read at every eighth tick.
 const TICKS_PER_STATUS: u64 = 8;
 
@@ -35,6 +37,14 @@ struct Tenure {
     /// The same for the route alone.
     is_routed: (bool, Moment),
     had_lasting_route: bool,
+    /// Whether the gateway answers the host's probes, and since when.
+    is_heard: (bool, Moment),
+    /// Whether the gateway's packets for the address arrive, and since when.
+    is_delivered: (bool, Moment),
+    /// The client was served for long, by a gateway that answers pings.
+    had_lasting_answers: bool,
+    /// So it was on the previous holder, which this one has heard.
+    follows_answers: bool,
     /// When something was first and last missing that the option watches.
     missed: Option<[Moment; 2]>,
 }
@@ -42,42 +52,76 @@ struct Tenure {
 #[derive(Default)]
 pub(super) struct RouterWatch {
     tenures: BTreeMap<(HostId, IpAddr), Tenure>,
+    /// The gateway has answered the host's probes while that held the address.
+    heard: BTreeSet<(HostId, IpAddr)>,
+    /// When the host last heard a holder of the address that has had lasting answers.
+    told: BTreeMap<(HostId, IpAddr), Moment>,
     ticks: u64,
     looked: u64,
 }
 
 impl Tenure {
-    const fn new(now: Moment) -> Self {
+    const fn new(now: Moment, follows_answers: bool) -> Self {
         Self {
             began: now,
             is_served: (true, now),
             is_routed: (true, now),
             had_lasting_route: false,
+            is_heard: (true, now),
+            is_delivered: (true, now),
+            had_lasting_answers: false,
+            follows_answers,
             missed: None,
         }
     }
 
-    fn observe(&mut self, seen: &Observer, world: &World<impl Simulated>, host: HostId, one: &AddressConfig) {
+    fn observe(
+        &mut self,
+        seen: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        one: &AddressConfig,
+        was_heard: bool,
+    ) {
         let (now, layout) = (world.now(), &seen.layout);
         let is_here = world.client_served_by(one.address) == Some(host);
         let is_served = is_here && answers_routed_client(layout, world, one.address);
-        for (known, value) in [(&mut self.is_served, is_served), (&mut self.is_routed, is_served || !is_here)]
-        {
+        let is_delivered = gateway_delivers_to(world, one.address) == Some(host);
+        let is_heard = reaches_gateway(layout, world, host);
+        for (known, value) in [
+            (&mut self.is_served, is_served),
+            (&mut self.is_routed, is_served || !is_delivered),
+            (&mut self.is_heard, is_heard),
+            (&mut self.is_delivered, is_delivered),
+        ] {
             *known = if known.0 == value { *known } else { (value, now) };
         }
         self.had_lasting_route |= is_served
             && now.since(self.is_served.1) >= REPORTED_WITHIN
             && !layout.routed_elsewhere.contains(&host);
-        // A router that forwards but does not answer is a stated limit of `true`.
-        if !is_served || one.watch_router == Some(true) && !reaches_gateway(layout, world, host) {
+        self.had_lasting_answers |= self.is_answered_for(now, REPORTED_WITHIN)
+            && seen.hosts.get(host).file.addresses.len() <= PINGS_MAX;
+        // A new holder without a route gets only a note.
+        self.follows_answers &= one.address.is_ipv6() || has_default_route(layout, world, host);
+        // A router that forwards but does not answer is a stated limit: of `true`, and where it has answered before.
+        if !is_served || !is_heard && one.watch_router.unwrap_or(was_heard) {
             self.missed = Some([self.missed.map_or(now, |[first, _]| first), now]);
         }
     }
 
+    fn is_answered_for(&self, now: Moment, span: Duration) -> bool {
+        [self.is_served, self.is_heard].iter().all(|(works, since)| *works && now.since(*since) >= span)
+    }
+
     fn must_report(&self, now: Moment, option: Option<bool>) -> bool {
         let has_lasted = |(works, since): (bool, Moment)| !works && now.since(since) >= REPORTED_WITHIN;
+        let is_long_heard = self.is_heard.0 && now.since(self.is_heard.1) >= REPORTED_WITHIN;
         option.map_or_else(
-            || self.had_lasting_route && has_lasted(self.is_routed),
+            || {
+                self.had_lasting_route && has_lasted(self.is_routed)
+                    || self.had_lasting_answers && has_lasted(self.is_served)
+                    || self.follows_answers && is_long_heard && has_lasted(self.is_delivered)
+            },
             |is_set| is_set && has_lasted(self.is_served),
         )
     }
@@ -103,6 +147,7 @@ impl Rule for RouterWatch {
             self.tenures.remove(&(host, *address));
         } else if matches!(notice, Notice::Reloaded { .. }) {
             self.tenures.retain(|(holder, _), _| *holder != host);
+            self.told.retain(|(listener, _), _| *listener != host);
         }
         Ok(())
     }
@@ -110,6 +155,11 @@ impl Rule for RouterWatch {
     fn tick(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let (now, mut before) = (world.now(), std::mem::take(&mut self.tenures));
         self.ticks += 1;
+        for host in world.members().filter(|host| reaches_gateway(&seen.layout, world, *host)) {
+            let followed = seen.hosts.get(host).file.addresses.iter().take(FOLLOWED).map(|one| one.address);
+            let held = followed.filter(|address| world.host(host).kernel.holds(*address));
+            self.heard.extend(held.map(|address| (host, address)));
+        }
         for host in seen.hosts.steady(now).iter() {
             let (it, mut cached) = (seen.hosts.get(host), None);
             let is_watched = |one: &&AddressConfig| {
@@ -120,8 +170,30 @@ impl Rule for RouterWatch {
                     it.loaded <= known.began && seen.hosts.steady(known.began).contains(host)
                 };
                 let known = before.remove(&(host, one.address)).filter(is_unbroken);
-                let mut tenure = known.unwrap_or(Tenure::new(now));
-                tenure.observe(seen, world, host, one);
+                let mut tenure = known.unwrap_or_else(|| {
+                    let is_fresh = |told: &Moment| {
+                        now.since(*told) < ENDS_WITHIN
+                            && it.loaded <= *told
+                            && seen.hosts.steady(*told).contains(host)
+                    };
+                    Tenure::new(now, self.told.get(&(host, one.address)).is_some_and(is_fresh))
+                });
+                tenure.observe(seen, world, host, one, self.heard.contains(&(host, one.address)));
+                if tenure.had_lasting_answers
+                    && tenure.is_answered_for(now, REPORTED_WITHIN)
+                    && one.watch_router != Some(false)
+                {
+                    let since = tenure.is_served.1.max(tenure.is_heard.1);
+                    for other in seen.hosts.steady(since).iter().filter(|other| *other != host) {
+                        let there = seen.hosts.get(other);
+                        if there.loaded <= since
+                            && there.file.addresses.len() <= PINGS_MAX
+                            && seen.hosts.are_linked(host, other, since)
+                        {
+                            self.told.insert((other, one.address), now);
+                        }
+                    }
+                }
                 if self.ticks.is_multiple_of(TICKS_PER_STATUS)
                     && let Some(status) = cached.get_or_insert_with(|| host::status(world, host))
                 {

@@ -1,12 +1,13 @@
 //! A holder calls its address available only while its units are active, reports a long start, and ends one at
 //! `start-timeout`. A host on which a unit has failed to start says so until it has started, or the host is reloaded.
+//! While a failed service keeps an address down, the verdict is an outage.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::time::Duration;
 use standin_cluster::{
-    AddressConfig, AddressStatus, Cluster, Config, NodeName, Notice, Risk, Status, Warning,
+    AddressConfig, AddressStatus, Cluster, Config, Level, NodeName, Notice, Risk, Status, Warning,
 };
 use standin_sim_engine::check::Violation;
 use standin_sim_engine::world::World;
@@ -38,6 +39,8 @@ pub(super) struct ServiceStatus {
     served: BTreeMap<(HostId, IpAddr), Option<Wait>>,
     /// The units that have failed to start, each with when its host's status is examined next.
     failed_starts: BTreeMap<(HostId, String), Moment>,
+    /// When a unit or check has last failed, and when the verdicts are examined next.
+    last_failure: Option<(Moment, Moment)>,
     looked: u64,
 }
 
@@ -67,7 +70,50 @@ fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited
     Ok(())
 }
 
+/// The grace of a start must not hide a failure that the same status reports.
+fn judge_level(status: &Status, file: &Config) -> Verdict {
+    // In another file, a unit or check may belong to other addresses.
+    let files_differ = status.warnings.iter().any(|it| matches!(it, Warning::ConfigDiffers { .. }));
+    let has_failed_service = |one: &&AddressConfig| {
+        status.warnings.iter().any(|it| {
+            matches!(it, Warning::UnitFailed { unit, .. } if one.units.contains(unit))
+                || matches!(it, Warning::CheckDown { check, .. } if one.holder_checks.contains(check))
+        })
+    };
+    let is_down = |one: &&AddressConfig| status.address(one.address).is_some_and(|it| !it.is_available());
+
+    match file.addresses.iter().filter(has_failed_service).find(is_down) {
+        Some(one) if !files_differ && status.level() < Level::Unknown => {
+            let what = format!(
+                "{} is not available, and its service has failed, but the verdict of node {} is {:?}",
+                one.address,
+                status.this_node,
+                status.level()
+            );
+            Err(Violation::safety("failed-service-is-an-outage", what))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
 impl ServiceStatus {
+    fn check_levels(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
+        let now = world.now();
+        let Some((failed, _)) = self.last_failure.filter(|(_, due)| now >= *due) else { return Ok(()) };
+        self.last_failure = (now.since(failed) < GRACE).then_some((failed, now + NOTICED));
+
+        for host in seen.hosts.running.iter() {
+            let file = &seen.hosts.get(host).file;
+            let has_service = |one: &AddressConfig| !one.units.is_empty() || !one.holder_checks.is_empty();
+            if file.addresses.iter().any(has_service)
+                && let Some(status) = host::status(world, host)
+            {
+                judge_level(&status, file)?;
+            }
+        }
+        Ok(())
+    }
+
     fn check_failed_starts(&mut self, seen: &Observer, world: &World<impl Simulated>) -> Verdict {
         let now = world.now();
         self.failed_starts.retain(|(host, _), _| seen.hosts.running.contains(*host));
@@ -119,6 +165,7 @@ impl Rule for ServiceStatus {
                 self.served.insert((host, address), lacks_unit.then_some(wait));
             }
         }
+        self.check_levels(seen, world)?;
         self.check_failed_starts(seen, world)
     }
 
@@ -130,6 +177,9 @@ impl Rule for ServiceStatus {
         notice: &Notice,
     ) -> Verdict {
         let now = world.now();
+        if matches!(notice, Notice::UnitFailed { .. } | Notice::CheckDown { .. }) {
+            self.last_failure = Some((now, self.last_failure.map_or(now, |(_, due)| due)));
+        }
         if let Notice::UnitFailed { unit, .. } = notice {
             let is_start = systemd::failed_start(world, host, unit).is_some_and(|at| now.since(at) < NOTICED);
             let is_exempt = seen.hosts.get(host).stopping.is_some()

@@ -21,7 +21,8 @@ pub(super) const PROOFS: &[Proof] = &[
     ("recorded-move-happened", || move_is_invented(Some(0), None)),
     ("routed-outage-is-reported", || watch_differs("true", Some(false), "default-route-del all")),
     ("routed-outage-is-reported", || watch_differs("none", Some(false), "default-route-del all")),
-    ("router-risk-is-true", || watch_differs("none", Some(true), "gateway-ignore all")),
+    ("routed-outage-is-reported", || watch_differs("none", Some(false), "gateway-stale all")),
+    ("router-risk-is-true", || watch_differs("false", Some(true), "gateway-ignore all")),
     ("failing-check-is-reported", check_hook_is_not_run),
 ];
 
