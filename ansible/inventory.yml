@@ -1,5 +1,5 @@
 ---
-# An example. See docs/guides/install.md.
+# An example. See docs/guides/install-variants.md.
 standin:
   hosts:
     web1:

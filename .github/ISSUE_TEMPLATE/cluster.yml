@@ -35,7 +35,7 @@ body:
       description: >-
         With a `standin.toml`, run `standin incident save --output incident.rec` as root (add `--last 10m` if no incident
         is listed), compress the file with `gzip` and attach it. It lets us replay every decision. It has no keys and no
-        output of your commands, but it does have the addresses of your nodes and clients; see `docs/guides/troubleshooting.md`.
+        output of your commands, but it does have the addresses of your nodes and clients; see `docs/guides/replay.md`.
   - type: textarea
     id: state
     attributes:

@@ -1,8 +1,13 @@
 //! Generates the manual's lists of log events and metrics, and tests that its reference pages are current.
 
+#[path = "../tests/cli/alert_rules.rs"]
+mod alert_rules;
+mod problems;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use standin_base::manual;
 use standin_cluster as cluster;
 use standin_core::machine::Noticed as _;
 use standin_ctdb as ctdb;
@@ -92,6 +97,26 @@ fn events(source: &str) -> Vec<Event<'_>> {
         comment.clear();
     }
     events
+}
+
+/// Turns each page that a text names, by its source or its installed path, into a link from a reference page.
+pub(crate) fn link_pages(text: &str) -> String {
+    let mut linked = String::new();
+    for word in text.split_inclusive([' ', '\n']) {
+        let name = word.trim_end_matches([' ', '\n', '.', ',']);
+        let source =
+            name.trim_start_matches(manual::DIRECTORY).trim_start_matches('/').replace(".html", ".md");
+        match source.strip_prefix("docs/").filter(|page| page.contains('.')) {
+            Some(page) => {
+                let content = read(&source);
+                let title =
+                    content.lines().find_map(|line| line.strip_prefix("# ")).expect("a page has a title");
+                linked += &format!("[{title}](../{page}){}", &word[name.len()..]);
+            }
+            None => linked += word,
+        }
+    }
+    linked
 }
 
 /// Compares a generated `part` of a page with `text`, or replaces it if `STANDIN_RECORD` is set.

@@ -11,7 +11,7 @@ Assumed, besides one daemon for each node and the fence:
 - Agreement. There is one list for each version. A new list's majorities intersect those of its predecessor and of all
   committed lists that are later than the predecessor. That is the job of core/leases/src/membership.rs.
 - All nodes have the same longest grant, which is `silence`.
-- A voter that restarts does not return to an older list. The code does not ensure this; see docs/no-split-brain.md.
+- A voter that restarts does not return to an older list. The code does not ensure this; see docs/development/no-split-brain.md.
 - Every holder needs a permit. So there are no pairs and no sole voters.
 """
 

@@ -24,6 +24,8 @@ pub mod host;
 #[doc(hidden)]
 pub mod kinds;
 pub mod machine;
+#[doc(hidden, alias = "internal")]
+pub mod manual;
 pub mod plants;
 #[doc(hidden, alias = "internal")]
 pub mod private;

@@ -53,7 +53,7 @@
 //! node that has reported in a term accepts no assignment from an earlier one.
 //!
 //! With `standin.toml`, the caller adds a check that does not trust the leader: a node acquires an assigned address
-//! only with a *permit*, for which a majority reserves that very address. `docs/no-split-brain.md` has the proof.
+//! only with a *permit*, for which a majority reserves that very address. `docs/development/no-split-brain.md` has the proof.
 //!
 //! # Reading order
 //!

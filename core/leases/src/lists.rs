@@ -10,6 +10,19 @@
 //!
 //! The lists can be long, so a heartbeat carries them only until its receiver has acknowledged their *digest*, a hash of their
 //! encoding. Earlier releases must be able to read that encoding, so a new list is appended as an optional part.
+//!
+//! # Layout
+//!
+//! A *set* and a *subset* are encoded as in `lists/address_sets.rs`.
+//!
+//! 1. The set `holds`, and its subset `coming`.
+//! 2. Five sets: `leaving`, `offers`, the addresses that are impaired or worse, `failed` and `wants`.
+//! 3. Optionally the checks that addresses name: a u32 count, and for each check the u64 FNV-1a of its name, and a u8 that is 1
+//!    if it is up.
+//! 4. Optionally a subset of the impaired or worse addresses: those that are cut off or useless.
+//! 5. Optionally a subset of that subset: those that are cut off.
+//!
+//! The digest is the 64-bit FNV-1a of these bytes, which is 0x81d23fd7003c2305 for empty lists.
 
 mod address_sets;
 

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
+use standin_base::manual;
 use standin_cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
 
 use super::client::Client;
@@ -207,8 +208,8 @@ fn stop_warning(status: &Status, node: &NodeStatus) -> Option<String> {
         return None;
     };
     Some(format!(
-        "Warning: if you stop {which} now, the majority is lost, and no address is served. See \"Switch two of three hosts off\" in \
-         docs/guides/maintenance.md."
+        "Warning: if you stop {which} now, the majority is lost, and no address is served. See {}.",
+        manual::section("docs/guides/maintenance.md, Switch two of three hosts off")
     ))
 }
 

@@ -1,8 +1,12 @@
-//! The commands in `standin --help`, in groups. clap has only one heading for them.
+//! Completes the help that clap derives: it groups the commands, adds their descriptions, and hides refused flags.
+
+mod descriptions;
+#[cfg(test)]
+mod reference_pages;
 
 use std::fmt::Write as _;
 
-use clap::Command;
+use clap::{Arg, Command};
 
 use super::wrap::{self, Break};
 
@@ -17,8 +21,30 @@ const COLUMNS: usize = 80;
 /// The width of the longest name, and a gap.
 const NAME_COLUMNS: usize = 14;
 
-/// Replaces the list of commands in the program's help.
-pub(super) fn with_groups(program: Command) -> Command {
+/// The global flags that a command refuses.
+const REFUSED: [(&str, &[&str]); 2] =
+    [("apply", &["json", "socket"]), ("demo", &["json", "socket", "instance"])];
+
+/// Adds to the program's help what its derived definition lacks.
+pub(super) fn complete(program: Command) -> Command {
+    with_groups(hide_refused_flags(program).mut_subcommands(descriptions::add))
+}
+
+/// A command inherits a global flag only if it has none of that name, so a hidden copy keeps the flag out of its help.
+/// The copy is still parsed, which lets the command explain its refusal.
+fn hide_refused_flags(program: Command) -> Command {
+    let globals: Vec<Arg> = program.get_arguments().filter(|flag| flag.is_global_set()).cloned().collect();
+    program.mut_subcommands(|command| {
+        let Some((_, refused)) = REFUSED.iter().find(|(name, _)| *name == command.get_name()) else {
+            return command;
+        };
+        let copies = globals.iter().filter(|flag| refused.contains(&flag.get_id().as_str()));
+        command.args(copies.map(|flag| flag.clone().hide(true)))
+    })
+}
+
+/// Replaces the list of commands in the program's help, because clap has only one heading for them.
+fn with_groups(program: Command) -> Command {
     let styles = program.get_styles();
     let (header, literal, mut list) = (styles.get_header(), styles.get_literal(), String::new());
     for (title, names) in GROUPS {

@@ -1,6 +1,7 @@
 //! `standin`: what is going on in the cluster, and a few things to do about it.
 //!
 //! This file parses the command line. Each command has a file of its own, and reaches the daemon through `client`.
+//! A command's comment here is its one-line summary; its full description is in `help/`.
 
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -23,8 +24,10 @@ use super::{
 
 /// Inspect and operate a Standin cluster: show which node serves which virtual IP and why, drain nodes, move addresses.
 ///
-/// Specify a node by its name, its IP address, or its number as `standin status` shows it (numbers start at 0).
-/// Times are UTC, as in the log.
+/// Specify a node by its name, its IP address, or its number. Take the number from `standin status`: numbers start at 0,
+/// and after a change of `nodes` they may not follow the file's order. Times are UTC, as in the log.
+///
+/// `standin COMMAND -h` lists a command's flags, and `standin COMMAND --help` describes the command in full.
 #[derive(Debug, Parser)]
 #[command(
     name = "standin",
@@ -42,7 +45,7 @@ use super::{
   standin status
 
 Exit status:
-  0   success; the cluster is healthy
+  0   success; the cluster is healthy, though it may be at risk
   1   the cluster is degraded, or the operation failed
   64  invalid command line
   69  no daemon answers on this host, or permission was denied
@@ -61,7 +64,9 @@ struct Arguments {
     #[arg(long, value_name = "NAME", global = true, value_parser = Instance::parse)]
     instance: Option<Instance>,
 
-    /// Print JSON, as described in docs/reference/control-protocol.md
+    #[arg(help = standin_base::manual::installed(
+        "Print JSON, as described in docs/reference/control-protocol.md"
+    ))]
     #[arg(long, global = true)]
     json: bool,
 
@@ -152,13 +157,9 @@ enum Command {
     #[command(subcommand, after_help = examples::INCIDENT)]
     Incident(incident::Incidents),
     /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened
-    ///
-    /// Exits with 1 if a decision differs, and with 65 if a file is damaged, or is of another cluster or build.
     #[command(after_help = examples::REPLAY)]
     Replay(replay::Replay),
     /// Make the daemon on this host reload its configuration file
-    ///
-    /// New and changed checks run once first. It refuses if one would leave an address unserved, or if another machine has a new address.
     #[command(after_help = examples::RELOAD)]
     Reload {
         /// Reload even if a failing check leaves an address unserved, or another machine has a new address
@@ -166,16 +167,9 @@ enum Command {
         force: bool,
     },
     /// Serve the addresses from the surviving hosts after a majority was lost
-    ///
-    /// Run it on one surviving host. It refuses while a majority is reachable, or another host answers for an address.
-    /// Lost hosts rejoin by themselves. If they form a majority and cannot reach the survivors, they serve the addresses
-    /// too (split brain).
     #[command(after_help = examples::FORCE_QUORUM)]
     ForceQuorum(ForceQuorum),
     /// Move a node's addresses to other nodes for maintenance, and wait until they have moved
-    ///
-    /// The drain lasts until `standin undrain` or the end of `--for`, also across restarts and reboots. Without NODE, this
-    /// also works while no daemon runs.
     #[command(after_help = examples::DRAIN)]
     Drain {
         /// The node's name, its IP address, or its number (from 0) [default: this host]
@@ -226,9 +220,6 @@ enum Command {
     #[command(after_help = examples::UNPIN)]
     Unpin(unpin::Unpin),
     /// Prove that a failover works: move each address to every host in turn, test it there, and move it back
-    ///
-    /// Each move breaks connections, so it asks first. Exits with 1 if a host fails, if the drill stops early, or if nothing
-    /// could be tested.
     #[command(after_help = examples::DRILL)]
     Drill(drill::Drill),
     /// Make the moves of `standin drill` for a user who is not root
@@ -259,7 +250,7 @@ const MONTH: u32 = 30 * 24 * 3600;
 /// The definition of the command line.
 #[must_use]
 pub fn command() -> clap::Command {
-    help::with_groups(Arguments::command())
+    help::complete(Arguments::command())
 }
 
 /// Runs the command with the arguments of this process.

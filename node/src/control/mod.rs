@@ -1,4 +1,4 @@
-//! The server of the control protocol, which `docs/development/control-socket.md` specifies.
+//! The server of the control protocol, which `docs/reference/control-protocol.md` specifies.
 //!
 //! Sockets, parsing and serialising have a thread of their own ([`server`]), so that no client delays a heartbeat. The
 //! machine's thread only sees typed requests, and hands back typed responses.

@@ -77,8 +77,10 @@ Exit status:
       is invalid or another daemon's, or a port is in use"
 )]
 struct Arguments {
-    /// Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See
-    /// docs/reference/configuration.md
+    #[arg(help = standin_base::manual::installed(
+        "Run the cluster that this file describes, in the foreground [default: /etc/standin/standin.toml]. See \
+         docs/reference/configuration.md"
+    ))]
     #[arg(long, value_name = "FILE")]
     #[arg(conflicts_with_all = OTHER_MODES)]
     config: Option<Option<PathBuf>>,
@@ -87,8 +89,10 @@ struct Arguments {
     #[arg(long, exclusive = true)]
     template: bool,
 
-    /// Run as the witness of one more cluster, beside other daemons on this host. The default of --config is then
-    /// /etc/standin/instances/NAME/standin.toml. See docs/guides/two-nodes.md
+    #[arg(help = standin_base::manual::installed(
+        "Run as the witness of one more cluster, beside other daemons on this host. The default of --config is then \
+         /etc/standin/instances/NAME/standin.toml. See docs/guides/two-nodes.md"
+    ))]
     #[arg(long, value_name = "NAME", value_parser = Instance::parse, conflicts_with_all = OTHER_MODES)]
     instance: Option<Instance>,
 
@@ -118,8 +122,10 @@ struct Arguments {
     #[arg(long, help_heading = CTDB)]
     strict: bool,
 
-    /// Follow CTDB's rules instead of majority leases: the last node keeps serving, but failover takes half a minute, and a
-    /// partition causes split brain. STANDIN_NO_QUORUM=1 does the same. See docs/ctdb/replace-ctdbd.md
+    #[arg(help = standin_base::manual::installed(
+        "Follow CTDB's rules instead of majority leases: the last node keeps serving, but failover takes half a minute, and a \
+         partition causes split brain. STANDIN_NO_QUORUM=1 does the same. See docs/ctdb/replace-ctdbd.md"
+    ))]
     #[arg(long, conflicts_with = "gossip", help_heading = CTDB)]
     no_quorum: bool,
 
@@ -143,8 +149,10 @@ struct Arguments {
     #[arg(long, value_name = "VERSION", value_parser = ctdb_version, help_heading = CTDB)]
     ctdb_version: Option<u32>,
 
-    /// Lead clusters whose other nodes keep databases, and recover these databases: each is in memory
-    /// while it is recovered, none on disk. This node is then not a location master. See docs/ctdb/reference.md
+    #[arg(help = standin_base::manual::installed(
+        "Lead clusters whose other nodes keep databases, and recover these databases: each is in memory \
+         while it is recovered, none on disk. This node is then not a location master. See docs/ctdb/reference.md"
+    ))]
     #[arg(long, help_heading = CTDB)]
     recover_databases: bool,
 
@@ -159,8 +167,10 @@ struct Arguments {
     #[arg(long, conflicts_with_all = ["gossip", "config", "instance"], help_heading = CTDB)]
     without_records: bool,
 
-    /// Serve Prometheus metrics at this port of loopback and the node's address, such as `4380`, or at exactly this
-    /// address. See docs/reference/metrics.md
+    #[arg(help = standin_base::manual::installed(
+        "Serve Prometheus metrics at this port of loopback and the node's address, such as `4380`, or at exactly this \
+         address. See docs/reference/metrics.md"
+    ))]
     #[arg(long, value_name = "[ADDRESS:]PORT", value_parser = parse_address, help_heading = CTDB)]
     metrics: Option<ListenAddress>,
 

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use standin_base::manual;
 use standin_cluster::{NodeName, Reader, Suggested};
 
 use super::key::WrongKey;
@@ -112,7 +113,8 @@ impl Step {
             }
             Self::RestoreOwnAddress { interface } => format!(
                 "restore the host's own address on {interface}. With NetworkManager, run `nmcli connection up NAME`, \
-                 and see \"Network managers\" in docs/guides/network.md"
+                 and see {}",
+                manual::section("docs/guides/network.md, Network managers")
             ),
             Self::Undrain { node, is_switch_over } => {
                 let when = if *is_switch_over {

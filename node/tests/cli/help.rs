@@ -18,6 +18,29 @@ fn every_command_has_valid_examples() {
 }
 
 #[test]
+fn a_command_does_not_offer_the_global_flags_that_it_refuses() {
+    let run = |arguments: &[&str]| Command::new(STANDIN).args(arguments).output().unwrap();
+    let help = |name| CommandOutput::from(run(&[name, "--help"])).out;
+    for flag in ["--json", "--socket"] {
+        assert!(help("status").contains(flag));
+        assert!(!help("apply").contains(flag) && !help("demo").contains(flag), "{flag}");
+    }
+    assert!(help("apply").contains("--instance <NAME>") && !help("demo").contains("--instance"));
+    for arguments in [["demo", "--json"], ["--json", "demo"]] {
+        assert_eq!(run(&arguments).status.code(), Some(64));
+    }
+}
+
+#[test]
+fn only_the_long_help_has_the_description() {
+    let help = |flag| CommandOutput::from(Command::new(STANDIN).args(["apply", flag]).output().unwrap()).out;
+    let long = help("--help");
+    assert!(long.contains("\nWhat is copied:\n") && !long.contains("]("), "{long}");
+    assert!(long.contains("/usr/share/doc/standin/SECURITY.html"), "{long}");
+    assert!(!help("-h").contains("What is copied"));
+}
+
+#[test]
 fn the_help_of_the_daemon_starts_with_the_main_product() {
     let help = CommandOutput::from(Command::new(STANDIND).arg("--help").output().unwrap()).out;
     let (main, others) = help.split_once("\nReplacing ctdbd").expect(&help);

@@ -1,5 +1,6 @@
 //! `standin` and `standind` without a cluster. These tests need neither root nor servers, and have no deadlines.
 
+mod alert_rules;
 mod check;
 mod commands;
 #[path = "../common/mod.rs"]

@@ -6,8 +6,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 use standin_testbed::{has_prometheus, test_has};
 
+use crate::alert_rules::covered_kinds;
 use crate::common::folder::Folder;
-use crate::documentation::covered_kinds;
 
 const RULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/metrics-alerts.yml");
 const DASHBOARD: &str = include_str!("../../../docs/reference/metrics-dashboard.json");

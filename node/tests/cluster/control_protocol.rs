@@ -1,4 +1,4 @@
-//! The control protocol of `docs/development/control-socket.md`, spoken to real daemons.
+//! The control protocol of `docs/reference/control-protocol.md`, spoken to real daemons.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

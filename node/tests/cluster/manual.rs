@@ -217,6 +217,7 @@ fn two_of_three_hosts_are_switched_off() {
 fn addresses() {
     let Some(mut reader) = Reader::with_cluster("guide-routes", 3) else { return };
     reader.follow_text(&before("guides/addresses.md", "Large configurations"));
+    reader.follow("guides/hooks.md");
 }
 
 #[test]

@@ -46,6 +46,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use standin_base::machine::Level;
+use standin_base::manual;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
@@ -97,7 +98,7 @@ impl Kit for ClusterKit {
     const PROMISES: &'static [Promise] = check::PROMISES;
     const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = &[("oracle", "true")];
     const SPLIT_BRAIN: Option<&'static str> = Some(
-        "Leases permit split brain only in the cases that docs/reference/leases.md lists, such as a partition \
+        "Leases permit split brain only in the cases that docs/reference/guarantees.md lists, such as a partition \
          between the two nodes of a pair that stops their beacons too, a clock that is more than 1% off, \
          or an address added by hand.",
     );
@@ -220,6 +221,10 @@ impl Kit for ClusterKit {
 
     fn build(&self, setup: &Setup) -> World<Cluster> {
         build(&self.layout, setup, self.layout.clone())
+    }
+
+    fn locate_pages(text: &str) -> String {
+        manual::installed(text)
     }
 
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Cluster>>> {

@@ -68,6 +68,10 @@ impl<W: Wrapper> Kit for WrappedKit<W> {
         build(&self.0.layout, setup, W::wrap(self.0.layout.clone()))
     }
 
+    fn locate_pages(text: &str) -> String {
+        ClusterKit::locate_pages(text)
+    }
+
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<W::Machine>>> {
         check::all(&self.0.layout)
     }

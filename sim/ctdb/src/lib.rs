@@ -27,6 +27,7 @@ pub mod verbs;
 
 use std::rc::Rc;
 
+use standin_base::manual;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem, Problems};
 use standin_base::time::Duration;
@@ -103,7 +104,7 @@ impl Kit for CtdbKit {
     const CHECKED_SETTINGS: &'static [(&'static str, &'static str)] = &[("quorum", "1")];
     const SPLIT_BRAIN: Option<&'static str> = Some(
         "CTDB's rules have no fencing, so they permit split brain. Leases (`--set quorum=1`) permit it only in \
-         the cases that docs/reference/leases.md lists.",
+         the cases that docs/reference/guarantees.md lists.",
     );
     const LEGEND: &'static [ColumnMeaning] = &[
         ColumnMeaning { shown: '.', means: "connected with all nodes", well: true },
@@ -168,6 +169,10 @@ impl Kit for CtdbKit {
 
     fn build(&self, setup: &Setup) -> World<Ctdb> {
         build::world(setup, &self.cluster)
+    }
+
+    fn locate_pages(text: &str) -> String {
+        manual::installed(text)
     }
 
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Ctdb>>> {

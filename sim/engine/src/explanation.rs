@@ -22,9 +22,9 @@ use crate::world::time::Moment;
 #[derive(Clone, Debug, Default)]
 pub struct Explanation {
     /// Why this cluster permits split brain, if it does.
-    permitted: Option<&'static str>,
+    permitted: Option<String>,
     /// When the protocol permits it in general.
-    in_general: Option<&'static str>,
+    in_general: Option<String>,
     pub(crate) evidence: Evidence,
     /// The name and the statement of each invariant that was checked at least once.
     pub(crate) checked: Vec<(&'static str, &'static str)>,
@@ -144,7 +144,8 @@ impl Explanation {
         world: &World<K::Machine>,
         checkers: &[Box<dyn Checker<K::Machine>>],
     ) {
-        (self.permitted, self.in_general) = (kit.permits_split_brain(), K::SPLIT_BRAIN);
+        self.permitted = kit.permits_split_brain().map(K::locate_pages);
+        self.in_general = K::SPLIT_BRAIN.map(K::locate_pages);
         self.evidence = Evidence::of::<K>(checkers);
         self.operations = checkers.iter().flat_map(|one| one.operations()).collect();
         let (checked, unchecked): (Vec<_>, Vec<_>) = checkers.iter().partition(|one| one.looked() > 0);
@@ -163,14 +164,16 @@ impl Explanation {
     pub(crate) fn split_brain(&self, outcome: &Outcome) -> (SplitBrain, Option<String>) {
         if !outcome.has_split_brain() {
             let verdict = if self.permitted.is_some() { SplitBrain::Possible } else { SplitBrain::Excluded };
-            return (verdict, self.permitted.map(str::to_owned));
+            return (verdict, self.permitted.clone());
         }
         let exceptions = &self.evidence.exceptions;
         let applied = (!exceptions.is_empty())
             .then(|| format!("A documented exception applied: {}.", exceptions.join("; ")));
-        let why = match (self.permitted, applied) {
+        let why = match (&self.permitted, applied) {
             (Some(permitted), Some(applied)) => Some(format!("{permitted} {applied}")),
-            (permitted, applied) => applied.or_else(|| permitted.or(self.in_general).map(str::to_owned)),
+            (permitted, applied) => {
+                applied.or_else(|| permitted.as_ref().or(self.in_general.as_ref()).cloned())
+            }
         };
         (SplitBrain::Happened, why)
     }

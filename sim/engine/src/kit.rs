@@ -258,6 +258,13 @@ pub trait Kit: Sized {
         Vec::new()
     }
 
+    /// Prepares a text of [`PROMISES`](Self::PROMISES) or [`SPLIT_BRAIN`](Self::SPLIT_BRAIN) for a report. Standin's own kits
+    /// give the pages of its manual their installed paths. Another project's kit names that project's files, which must stay.
+    #[doc(hidden, alias = "internal")]
+    fn locate_pages(text: &str) -> String {
+        text.to_owned()
+    }
+
     /// Why this cluster permits split brain in an ordinary partition, as sentences for reports; none if it does not.
     fn permits_split_brain(&self) -> Option<&'static str> {
         Self::SPLIT_BRAIN

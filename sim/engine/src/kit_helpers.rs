@@ -5,6 +5,7 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 use standin_base::bytes::{FrameBuffer, Framing};
 use standin_base::machine::Machine;
+use standin_base::manual;
 use standin_base::text::{Piece, Problem, parse_duration};
 use standin_base::time::{Duration, Instant};
 
@@ -27,9 +28,9 @@ pub fn refuse_leases_only(setup: &Setup) -> Result<(), WrongSetting> {
     Err(WrongSetting {
         name: name.clone(),
         what: "`leases-only` was removed: write `protocol cluster`, and replace the aliases".to_owned(),
-        expected:
-            "the settings, verbs and facts of that protocol; CHANGELOG.md has the replacement of each alias"
-                .to_owned(),
+        expected: manual::installed(
+            "the settings, verbs and facts of that protocol; CHANGELOG.md has the replacement of each alias",
+        ),
         nearest: None,
     })
 }

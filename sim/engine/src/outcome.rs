@@ -68,10 +68,10 @@ impl Verdict {
     }
 
     /// Where the promise that broke is explained, if it is.
-    pub(crate) fn explained<K: Kit>(&self) -> Option<&'static str> {
+    pub(crate) fn explained<K: Kit>(&self) -> Option<String> {
         let Self::Broken(violation) = self else { return None };
         let mut promises = K::PROMISES.iter().chain(OF_EVERY_RUN);
-        promises.find(|(promise, ..)| *promise == violation.checker).map(|(.., place)| *place)
+        promises.find(|(promise, ..)| *promise == violation.checker).map(|(.., place)| K::locate_pages(place))
     }
 
     /// What happened, in words; nothing if the run passed.

@@ -23,6 +23,7 @@ pub mod verbs;
 
 use std::rc::Rc;
 
+use standin_base::manual;
 use standin_base::rng::Rng;
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
@@ -116,6 +117,10 @@ impl Kit for GossipKit {
 
     fn build(&self, setup: &Setup) -> World<Gossip> {
         cluster_setup::world(setup, &self.cluster)
+    }
+
+    fn locate_pages(text: &str) -> String {
+        manual::installed(text)
     }
 
     fn checkers(&self, _: &Setup) -> Vec<Box<dyn Checker<Gossip>>> {

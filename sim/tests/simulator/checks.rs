@@ -48,9 +48,9 @@ fn a_check_is_found_by_its_name_or_that_of_an_invariant() {
     assert_eq!(
         checks("vote-is-durable,one-host-by-lease"),
         "ctdb\n  leases             By leases (`--set quorum=1`) no address is ever on two hosts.\n  \
-         one-host-by-lease  explained in docs/reference/leases.md, Guarantees\n\
+         one-host-by-lease  explained in /usr/share/doc/standin/docs/reference/guarantees.html, Failures and their results\n\
          gossip\n  votes            A master votes once in an epoch, also across a loss of power.\n  \
-         vote-is-durable  explained in docs/development/redis-cluster-protocol.md, Election\n"
+         vote-is-durable  explained in /usr/share/doc/standin/docs/development/redis-cluster-protocol.html, Election\n"
     );
     let list = checks("list");
     assert!(list.starts_with("ctdb\n") && list.contains("\ngossip\n"), "{list}");

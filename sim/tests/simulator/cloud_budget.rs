@@ -1,4 +1,4 @@
-//! The cluster of the guide's section on Hetzner stays within a tenth of that provider's budget of requests.
+//! The cluster of the guide on Hetzner stays within a tenth of that provider's budget of requests.
 
 use std::fs;
 
@@ -12,8 +12,8 @@ const PER_STANDBY: usize = 8;
 
 /// The guide's `standin.toml`.
 fn guide_file() -> String {
-    let guide = fs::read_to_string(root().join("docs/guides/clouds.md")).unwrap();
-    let (_, section) = guide.split_once("## Hetzner: floating IPs").unwrap();
+    let guide = fs::read_to_string(root().join("docs/guides/clouds-hetzner.md")).unwrap();
+    let (_, section) = guide.split_once("## Floating IPs").unwrap();
     let (_, block) = section.split_once("```toml\n").unwrap();
     block.split_once("```").unwrap().0.to_owned()
 }

@@ -113,7 +113,7 @@ pub(crate) struct Shape {
     /// Make standind follow CTDB's rules instead of majority leases.
     #[arg(long, conflicts_with_all = ["program", "leases", "timing"])]
     no_quorum: bool,
-    /// Let standind move addresses by majority leases, which is the default; see docs/reference/leases.md.
+    /// Let standind move addresses by majority leases, which is the default; see docs/reference/guarantees.md.
     #[arg(long, conflicts_with_all = ["program", "strict", "ctdbd"], group = "leases")]
     quorum: bool,
     /// How soon a silent node counts as lost, `normal` or `fast`, where leases move addresses.

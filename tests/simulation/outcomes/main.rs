@@ -1,6 +1,6 @@
 //! No change makes clients worse off unnoticed: `table.txt` has what they lose in each of many ordinary failures.
 //!
-//! `docs/development/outcomes.md` describes the table. `cargo xtask outcomes` runs the first test, with its options in the
+//! `docs/development/testing.md` describes the table. `cargo xtask outcomes` runs the first test, with its options in the
 //! environment.
 
 mod cases;

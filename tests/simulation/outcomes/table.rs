@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::measure::{COLUMNS, Harm};
 
-const TITLE: &str = "# What a client loses; see docs/development/outcomes.md. Written by `cargo xtask outcomes --record`.\n\
+const TITLE: &str = "# What a client loses; see docs/development/testing.md. Written by `cargo xtask outcomes --record`.\n\
                      # A cell is minimum/lower quartile/upper quartile/maximum, or one number if all seeds agree.\n";
 
 /// One kind of harm, over several seeds.

@@ -1,5 +1,5 @@
 ---
-# Follows docs/guides/maintenance.md: daemons start once the running ones have loaded the same `nodes`, and hosts that
+# Follows docs/guides/without-ssh.md: daemons start once the running ones have loaded the same `nodes`, and hosts that
 # leave are stopped last. With `serial`, that may be in a later batch than the host's own.
 - name: Note that this host has its files
   ansible.builtin.set_fact:

@@ -6,6 +6,18 @@
 //! 3. All further repetitions share a budget that grows with the addresses. Their intervals vary, so that a router's limit does
 //!    not drop the same ones in each round.
 //!
+//! A whole IPv4 announcement is a request, a reply and a probe for conflicts. Unless the budget delays it, an address gets:
+//!
+//! | when | packets |
+//! |---|---|
+//! | at once | all three |
+//! | after 50 ms and 0.2 s | the request |
+//! | after about a second | the request; all three if the host has at most two addresses |
+//! | at least every 5 s until 40 s, then once or twice a minute | all three |
+//!
+//! The rounds begin again when the host hears another node after it heard none during the first requests, and when a pair meets
+//! after a split.
+//!
 //! Probes of the gateway, and replies to another host's claims, do not pass through here.
 
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -21,6 +21,11 @@
 //! It stays impaired for 15 s after the address has left. That time doubles up to 8 minutes, until a claim is
 //! verified or the file is reloaded. If every node is refused, the last one keeps the address and keeps trying, and
 //! each of the others tries once whenever its time is over.
+//!
+//! In a divided pair, a host without an uplink or with a silent gateway does not take back a claim that it has lost. If both
+//! reach their gateways, they take it from each other. The later one in the node list then pauses before each `take`, for up to
+//! 15 s, and one that is impaired or has lost its route for up to 60 s. It cannot stop, because its partner may have died
+//! since. A host does not announce an address while its claim is lost.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

@@ -1,5 +1,9 @@
 //! Claims: the calls that make a provider route this node's addresses to it, and the addresses that it leaves to other
-//! nodes because those calls fail. `docs/development/claims.md` has the guarantees.
+//! nodes because those calls fail.
+//!
+//! The leases decide who may hold an address, and its claim follows them. Providers have no fencing token, so a former holder's
+//! call can arrive after the new holder's. That cannot be prevented, only detected and repaired. `claims/progress.rs` has the
+//! steps of one claim, and `claiming.rs` says when another node tries.
 //!
 //! # The queue
 //!
@@ -22,6 +26,31 @@
 //! Adding or changing a claim, or moving the address to another interface, starts again with `take`. The former command
 //! is not called with `release`, nor is a claim that is removed while its address stays: either could interrupt a
 //! served address.
+//!
+//! # Guarantees
+//!
+//! The simulator's check `claims` enforces each of these.
+//!
+//! | invariant | what holds |
+//! |---|---|
+//! | `served-is-verified` | An address counts as served only while the last definite answer to its holder's `verify` is yes |
+//! | `claim-converges` | If the provider routes an address elsewhere, its holder repairs that within 5 s during the first minute after a move, and later within `verify-every` |
+//! | `refused-claim-moves` | After three refusals of `take` with none accepted, the address moves to an eligible node |
+//! | `slow-move-is-awaited` | A node waits at least twice `timeout` for an accepted `take`, and twice as long again each time that it has given up |
+//! | `unknown-moves-nothing` | An unknown result never ends the service of an address, or moves a served one |
+//! | `working-address-stays` | An address does not leave a healthy holder for a node that the provider has not answered since its start, or for as long as two probes take to fail |
+//! | `unanswered-claim-moves` | If no `take` is answered for 30 s, an address that is down moves to an eligible node that gets answers |
+//! | `take-needs-lease` | No call starts without a lease. A running `take` is killed when the lease or the assignment ends |
+//! | `claim-is-released` | A node that gives an address up under its lease calls `release`, if there is room for the call and no other node has the address yet. In a pair whose other node is silent, it does not |
+//! | `calls-are-bounded` | A node runs at most `at-once` calls at a time |
+//!
+//! The times assume that the provider answers within 1.5 s and applies a call at once, and that the node has at most `at-once`
+//! claimed addresses. With more addresses, add the time that their calls wait for each other. The bound of `verify-every` also
+//! assumes that calls take as long as they did before. A repair takes longer in these cases:
+//!
+//! - In a divided pair, a host may wait before it takes a lost claim back (`claiming.rs`).
+//! - After a failed call, or if two `take`s in a row are undone, a back-off of up to 15 s applies instead.
+//! - A raised `verify-after-move` adds up to three times its value.
 
 mod probes;
 mod progress;

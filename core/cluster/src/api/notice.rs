@@ -111,10 +111,10 @@ notices! {
         "the node list cannot be written: {error}; retrying every second. Meanwhile this node agrees to no change of `nodes`";
     /// The other nodes' files no longer list this host, so it serves nothing. Stop its daemon, or add the node again.
     "left-cluster" Warn LeftCluster [] => "the other nodes continue without this one: their files do not name it";
-    /// An interface for floating addresses is down, has no carrier or does not exist. Check the cable, the switch port
+    /// An interface for virtual IPs is down, has no carrier or does not exist. Check the cable, the switch port
     /// and `ip link`.
     "link-down" Warn LinkDown { interface: String } [interface] => "{interface} is down or has no carrier";
-    /// An interface for floating addresses is up again.
+    /// An interface for virtual IPs is up again.
     "link-up" Info LinkUp { interface: String } [interface] => "{interface}";
     /// This node is adding an address.
     "taking" Info Acquiring { address: IpAddr, interface: String } [address, interface] => "{address} on {interface}";
@@ -205,7 +205,7 @@ notices! {
         "{interface} {problem}: leaving its addresses to other nodes";
     /// Clients can reach an interface again.
     "interface-reachable" Info InterfaceReachable { interface: String } [interface] => "{interface}";
-    /// Another program has added a floating address to an interface that the file does not name for it, or keeps
+    /// Another program has added a virtual IP to an interface that the file does not name for it, or keeps
     /// adding one that this node does not hold. The daemon removes it. Stop that program from adding it.
     /// kube-proxy in IPVS mode does so for a Service's external IPs.
     "stray-address" Warn StrayAddress { address: IpAddr, interface: String } [address, interface] =>

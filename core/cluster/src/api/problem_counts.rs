@@ -10,11 +10,29 @@ use super::status::{KeyStatus, NodeStatus, PeerKey, Problem, Status, Warning};
 type Derived = (&'static str, fn(&Status) -> usize);
 
 /// The kinds that follow from other fields of a status than its [`Problem`]s and [`Warning`]s.
+///
+/// Each row's comment becomes a row of `docs/reference/problems.md`: its meaning, and then its remedy.
 const DERIVED: &[Derived] = &[
+    // No node serves an address. A host without a quorum does not report this if it cannot know what the others serve.
+    //
+    // Run `standin status`, which shows why no node can serve the address.
     ("unserved", |status| if status.knows_holders() { status.unserved().count() } else { 0 }),
+    // The number of risks, each of which also counts under its own kind. Its alert counts the hosts that can serve
+    // each address.
+    //
+    // See the risks in `standin status`.
     ("at_risk", |status| status.risks().len()),
+    // A node is rejected, because its cluster key differs from this node's.
+    //
+    // Copy the cluster's key to that host. `standin status` shows the next step.
     ("wrong_key", |status| status.nodes.iter().filter(|node| status.has_wrong_key(node)).count()),
+    // A node is accepted, but does not use the current cluster key yet, as during a key rotation.
+    //
+    // Run `standin apply`, or copy the key file to that host and run `standin reload` there.
     ("key_missing", |status| status.nodes_lacking_key().count()),
+    // This daemon has dropped log lines since it started, because its log was not read or could not be written.
+    //
+    // Check the journal and the disk.
     ("log_lines_dropped", |status| usize::from(status.log_lines_dropped > 0)),
 ];
 

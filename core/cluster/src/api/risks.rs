@@ -1,4 +1,6 @@
 //! Risks: clients are served, but the next failure may end that, or failures keep recurring.
+//!
+//! The rows and their comments have the same form as in `problems.rs`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -28,7 +30,9 @@ problems! {
     #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
     #[cfg_attr(feature = "serde", serde(tag = "kind", rename_all = "kebab-case"))]
     pub enum Risk in describe(reader: Reader<'_>) {
-        /// The majority needs every node that can still vote.
+        /// The majority needs every node that can still vote. If one more is lost, no address is served.
+        ///
+        /// Bring the missing nodes back, or replace them.
         "no_spare_vote" NoSpareVote {
             /// How many nodes can vote.
             voting: u32,
@@ -38,12 +42,17 @@ problems! {
             up: u32,
         } => "{voting} of {voters} nodes {}: if one more is lost, no address is served",
             if voting == up { "are up" } else { "can vote" };
-        /// Enough nodes can vote, but without this one too few of them reach each other.
+        /// Enough nodes can vote, but if a certain node is lost, too few of the others reach each other to form a
+        /// majority.
+        ///
+        /// Repair the network between the other nodes.
         "quorum_depends_on_node" QuorumDependsOn {
             /// That node.
             node: NodeName,
         } => "if node {node} is lost, no majority is left: repair the network between the other nodes";
-        /// No other node could take addresses over, or their service is down on the one that would.
+        /// No other node could take addresses over, or their service is down on the node that would.
+        ///
+        /// Repair or undrain a standby. If a check should pass on one host only, give it `role = true`.
         "no_standby" NoStandby {
             /// The node that has them.
             node: NodeName,
@@ -52,7 +61,9 @@ problems! {
             /// The checks that are the cause, if any.
             failing: Vec<FailingCheck>,
         } => "{}", describe_no_standby(node, addresses, failing);
-        /// Addresses have failed over three times or more within ten minutes.
+        /// An address has had three or more unplanned moves, outages or lost claims within ten minutes.
+        ///
+        /// Run `standin why` for the causes. Repair the service, or make its check more tolerant.
         "flapping" Flapping {
             /// The addresses, the one with the most failovers first.
             addresses: Vec<IpAddr>,
@@ -62,7 +73,10 @@ problems! {
             #[cfg_attr(feature = "serde", serde(serialize_with = "super::sentences::optional_cause"))]
             why: Option<Cause>,
         } => "{}", describe_flapping(addresses, *failovers, why.as_ref(), reader);
-        /// This node is so far from another that elections are slow.
+        /// A round trip to another node takes longer than `timing` tolerates. If the leader is lost, the failover
+        /// takes seconds.
+        ///
+        /// Choose a longer `timing`.
         "slow_link" SlowLink {
             /// The round trip.
             measured_ms: u32,
@@ -70,14 +84,21 @@ problems! {
             tolerated_ms: u32,
         } => "a round trip to another node takes {measured_ms} ms, but `timing` tolerates {tolerated_ms} ms: \
             if the leader is lost, the failover takes seconds; choose a longer `timing`";
-        /// Daemons run, but would not return to the cluster after a restart or a reboot.
+        /// A daemon runs, but would not return after a reboot. Its configuration or key on disk is broken, its key
+        /// file was replaced, a user or CA file that a check needs is missing, or `standin.service` runs it and is not
+        /// enabled.
+        ///
+        /// Repair the cause that the status names.
         "cannot_restart" CannotRestart {
             /// Their nodes.
             nodes: Vec<NodeName>,
             /// The cause and its remedy.
             why: Private,
         } => "{} would not come back after a reboot: {}", name_nodes(nodes), why.show(reader);
-        /// The last start of a service has failed on a node, so a failover to it may fail too.
+        /// The last start of a unit or of an `only-on-holder` check has failed on a node. A failover to that node may
+        /// fail too, and it gets no failback.
+        ///
+        /// Repair the service. Then move the address to that host, or run `standin reload` there.
         "failed_start" FailedStart {
             /// That node.
             node: NodeName,
@@ -88,7 +109,9 @@ problems! {
             /// How it has failed.
             problem: Failure,
         } => "{}", describe_failed_start(name, *is_check, &[*node], problem, reader);
-        /// The processes of a unit have ended, but systemd still calls it active, so nothing moves.
+        /// The processes of a unit have ended, but systemd still calls it active, so its address does not move.
+        ///
+        /// Restart the unit, and see what `standin check` says about it on that host.
         "unit_exited" UnitExited {
             /// The node on which it should run.
             node: NodeName,
@@ -96,7 +119,9 @@ problems! {
             unit: String,
         } => "unit {unit} has no processes left on node {node}, although systemd calls it active: restart it, and \
             see `standin check` there";
-        /// A node's state directory cannot be written.
+        /// A node cannot write its state directory, so a restart there forgets drains and changes of `nodes`.
+        ///
+        /// Repair that disk, or free space on it.
         "cannot_store" CannotStore {
             /// That node.
             node: NodeName,
@@ -104,7 +129,9 @@ problems! {
             why: Private,
         } => "node {node} cannot write {}, so a restart there forgets drains and changes of `nodes`: repair that disk",
             if reader.audience == Audience::Operator { why.for_operator() } else { "its state directory" };
-        /// A node's flight recorder has stopped, although it is enabled.
+        /// A node's flight recorder has stopped although it is enabled, so an incident there could not be replayed.
+        ///
+        /// Repair the cause that the status names. If the risk stays, drain the node and restart its daemon.
         "recorder_stopped" RecorderStopped {
             /// That node.
             node: NodeName,
@@ -112,14 +139,20 @@ problems! {
             why: Private,
         } => "the flight recorder has stopped on node {node} ({}), so an incident there could not be replayed: repair that; \
             if this stays, drain the node and restart its daemon", why.show(reader);
-        /// A node has a local route of another program, and so answers for addresses that it does not hold.
+        /// Another program, such as a cloud's guest agent, has added a local route for a virtual IP. So a node answers
+        /// for that address without holding it.
+        ///
+        /// Find the route with `ip route show table local`, remove it, and keep the program from adding it again.
         "local_route" LocalRoute {
             /// That node.
             node: NodeName,
             /// The addresses.
             addresses: Vec<IpAddr>,
         } => "node {node} answers for {} {}", summarise(addresses.iter().copied()).unwrap_or_default(), Risk::LOCAL_ROUTE_ADVICE;
-        /// A holder has had no route from addresses to other networks for 30 s.
+        /// For 30 s, a holder has had no route from its virtual IPs to other networks.
+        ///
+        /// Restore the route on that host. If all clients are on the address's own network, set `watch-router =
+        /// false`.
         "no_route" NoRoute {
             /// That node.
             node: NodeName,
@@ -129,7 +162,10 @@ problems! {
             seconds: u32,
         } => "node {node} has had no route from {} to other networks for {}",
             summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
-        /// The first router has not answered addresses for 30 s, although it did before, or they have `watch-router = true`.
+        /// For 30 s, the first router has not answered the pings from a virtual IP. This counts if the router answered
+        /// before, or with `watch-router = true`.
+        ///
+        /// Run `standin check --router` on the holder.
         "router_silent" RouterSilent {
             /// Their holder.
             node: NodeName,
@@ -142,14 +178,20 @@ problems! {
         } => "the router{} has not answered {} on node {node} for {}",
             router.map(|router| format!(" {router}")).unwrap_or_default(),
             summarise(addresses.iter().copied()).unwrap_or_default(), rounded_up(*seconds);
-        /// This node runs a file as root that another user can change.
+        /// This node runs a file as root that another user can change. That user could become root, so reloads are
+        /// refused.
+        ///
+        /// Run `standin check` on this host, which prints the `chown` or `chmod` that repairs it.
         "unsafe_files" UnsafeFiles {
             /// This node.
             node: NodeName,
             /// The file, the cause and the remedy.
             why: Private,
         } => "another user could become root on node {node}, so reloads fail there: {}", why.show(reader);
-        /// A node cannot use the packet fence, and its file does not choose the guard on which it relies.
+        /// A node cannot use the packet fence, and has fallen back on the guard process. It would keep answering if
+        /// its daemon and guard were killed together.
+        ///
+        /// Restore the packet fence on that host, or set `fence = "kernel"` on all nodes.
         "fence_fallback" FenceFallback {
             /// That node.
             node: NodeName,

@@ -12,12 +12,35 @@
 //! hide a holder, and [`decode`] accepts every beacon whose header and sections are complete. Anybody on the link can send
 //! a frame, so it also limits the number of addresses.
 //!
-//! The format is frozen, and fields are only appended. `docs/development/beacons.md` specifies it. Older releases
+//! The format is frozen, and fields are only appended. `docs/development/beacons.md` says when frames are sent. Older releases
 //! skip a section of an unknown kind, so a new mark must not be needed to block an address.
 //!
 //! `mod.rs` builds the header, `marks.rs` calls `pack`, `link.rs` calls `encode`, and `receiving.rs` calls `decode`. The
 //! lists of addresses are encoded as in heartbeats, by `standin_leases::lists`. A *grant* is the longest time for which a
 //! node may serve without renewing its lease.
+//!
+//! # Layout
+//!
+//! The EtherType is 0x88B5, and numbers are little-endian. A frame has at most 1,200 bytes and 1,024 addresses.
+//!
+//! | bytes | field |
+//! |--:|---|
+//! | 4 | `SBCN` |
+//! | 1 | flags: 1 ping, 2 reply, 4 the sender hears its partner on this link, 8 it is in a pair, 16 the reply is late, 32 it needs a majority, 64 it has heard a partner of its own cluster within 1.5 s, 128 it is in a pair and some demotion is queued or runs |
+//! | 1 | number of sections |
+//! | 16 | the sender's first node address; IPv4 is mapped |
+//! | 4 | its grant in microseconds |
+//! | 8, 8 | the name of its node list; when its cluster was founded, or 0 |
+//! | 8, 4 | that list's term and number |
+//! | 1, 4, any | each section: a mark, an age in milliseconds, and an address list as in heartbeats |
+//! | 8, 4 | a number that identifies its daemon; in a pair the digest of the two voters, else 0 |
+//! | 4 | its clock in milliseconds |
+//! | 1, any | the number of echoes, at most 3; for each, another holder's daemon and its last clock reading |
+//! | 1, any | only while a pair is apart: the length and value of tag 13 of a heartbeat (`transport/heartbeat.rs`) |
+//!
+//! The marks are 1 *held*, 2 *wanted*, 3 *asked*, 4 *standby* and 5 *impaired standby*. A standby's age is 1 if it has the full
+//! rank, and 2 if it has that rank but is outweighed. Otherwise only a node that is a quorum alone states ages, and only of
+//! addresses that it already serves.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};

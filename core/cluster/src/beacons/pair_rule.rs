@@ -35,6 +35,9 @@
 //!
 //! The *fence* silences this node's addresses when its lease ends. A *flush* has the host deliver the beacons that have
 //! already arrived. A `Plant` is a bug that a test switches on; in production `plants.has(..)` is false.
+//!
+//! While the holder's beacons arrive, a standby that has stalled listens for one grant before it takes an address. With several
+//! stalls a second, it therefore never takes an address that the holder has given up.
 
 mod own_state;
 mod queries;

@@ -1,4 +1,6 @@
 //! `standin move`: a request waits on the target node until the address is served there.
+//!
+//! If the target's link has just returned, the request waits up to a second for a peer or the gateway to answer there.
 
 use alloc::format;
 use alloc::string::String;

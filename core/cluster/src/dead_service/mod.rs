@@ -8,6 +8,9 @@
 //! A wrapper is a target, or a service that has no process of its own. A service with both `ExecStop` and a required part is
 //! none: it does its own work in the kernel, as `nfs-server` does. Parts that have finished or were skipped do not count. A stop
 //! waits for all parts that systemd stops with the unit. `related.rs` finds further units, for reports only.
+//!
+//! Even `sleep infinity` counts as a process of its own. A required part may also run while the unit does not, as for another
+//! unit.
 
 mod related;
 mod unit;

@@ -2,6 +2,9 @@
 //!
 //! An address that a peer serves in its first report may have been served throughout. Any other was down when this daemon
 //! started, at most since the last one knew it to be served.
+//!
+//! As an upper bound on the downtime, a node gives the wall-clock time since its own graceful shutdown. After a crash or a
+//! power loss it gives none. A node that starts in the very moment of a move lists that move in the same way.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::net::IpAddr;

@@ -2,6 +2,8 @@
 //!
 //! Such a gap counts as downtime of the move that it precedes or follows, whose entry waits for its end. Any other gap gets an
 //! entry of its own, and so does the rest of a start that has taken too long to wait for.
+//!
+//! A move is listed once its service is up, or after ten seconds.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;

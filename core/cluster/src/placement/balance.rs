@@ -1,4 +1,6 @@
 //! A fault that moves one address does not move a working one the other way, only to even out the numbers.
+//!
+//! So a working address does not move for balance to a node that is impaired or worse for another address.
 
 use standin_leases::Member;
 use standin_leases::addresses::placement::Preference;

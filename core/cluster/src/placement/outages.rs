@@ -9,6 +9,9 @@
 //! awaited only between the heartbeat that reports its lapse and the one that reports its next lease.
 //!
 //! Every node follows the outages, because any may lead next.
+//!
+//! The wait lasts a second at most. If the last holder has just shut down, the end of its lease also ends the wait. Nobody
+//! waits for a drained or impaired host. A gap counts as a switchover if the last holder has had no standby for ten seconds.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;

@@ -5,6 +5,9 @@
 //!
 //! Every node follows the offers, because any may lead next. One that has been away knows only recent offers, and so leaves
 //! all addresses where they are.
+//!
+//! An election therefore neither ends a wait nor restarts it. A daemon whose stall has ended its lease gets no failback until
+//! its overdue checks have passed, even with `return-home-after = "0s"`.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

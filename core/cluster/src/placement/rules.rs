@@ -1,4 +1,7 @@
 //! The choice among the hosts that offer an address, for the leader, the status and `standin plan` alike.
+//!
+//! `docs/guides/placement.md` lists the order of the rules. A group with scores moves as a whole where one without would split,
+//! but not to a host that is useless for all of it. During a rolling reload, the groups in the leader's file count.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -10,6 +10,9 @@
 //!    before the recovery still hangs until its timeout, so the hosts then recover that far apart.
 //!
 //! Every node follows the runs, because any may lead next.
+//!
+//! The time for one more run is the observed time between runs, plus `SLACK`. A third host that does not share the failure can
+//! still take the address, and the failing host's weight does not win it back.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;

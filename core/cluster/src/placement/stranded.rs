@@ -1,4 +1,8 @@
 //! An address may have no server but a node that the leader cannot reach. Another leader may reach it.
+//!
+//! If single links fail, the leader therefore hands leadership to a node that reaches that server, within about a second. It
+//! does so at most every 30 s, and not if that node reaches fewer nodes, or would lose the only possible server of another
+//! address.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

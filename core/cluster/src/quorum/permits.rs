@@ -30,7 +30,7 @@
 //! while the permit counts from the sending. So the voter refuses the second daemon until the first one's address is silent.
 //!
 //! `tests/proof/permits.py` proves this, with the same names, and `changes.py` beside it proves that it holds while the
-//! voters change. `docs/no-split-brain.md` explains the rule and the proofs.
+//! voters change. `docs/development/no-split-brain.md` explains the rule and the proofs.
 //!
 //! # What this relies on
 //!

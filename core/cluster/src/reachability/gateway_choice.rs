@@ -1,6 +1,11 @@
 //! Chooses the next hop that a probe asks, and says what its answer is worth.
 //!
 //! A probe is one packet. If a link has several gateways, it goes to the one that answered last, and to the next after a failure.
+//!
+//! The host's default gateways come first, and among them those of the virtual IPs' families. If the link has virtual IPs of both
+//! families, an answer in either suffices. A host that has had no default route there asks the gateway in an address's `routes`.
+//! A holder that has had neither beacons nor heartbeats on the link stops asking such a gateway after its first answer, because
+//! behind isolated switch ports all hosts would ask for ever.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;

@@ -2,6 +2,7 @@
 //!
 //! A holder behind a dead port can keep its lease through a witness on another network, and then does not hear the server that
 //! vouches. So while one report says "silent", every node repeats the fresh reports that it has first-hand.
+//! The repeating node needs no interface on that link.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

@@ -5,6 +5,23 @@
 //!
 //! Each holder judges itself, since working hosts differ in their routes. From the others it learns only which router has
 //! answered them.
+//!
+//! In each round, the holder looks up the route from each address to a distant one, so policy rules and VRFs apply, and pings the
+//! first router. [`MISSES`] misses in a row are a risk. With `true`, a round without a route or an answer is a miss. With the
+//! option unset, a holder misses only:
+//!
+//! - A route that it has had for [`LASTING`], by the address's own interface or to a router that answers.
+//! - The answer of a router that has answered for the address on this host. After [`LASTING`] of answers, the silence of any other
+//!   router counts too.
+//! - The answer of the router that has answered the previous holder. That router must first answer this host's own address on the
+//!   link, if there is one.
+//!
+//! The host remembers these after it has released the address, until a restart or `standin reload`. A ping that cannot be sent is
+//! no miss, and gets a note only with `true`.
+//!
+//! Routers limit their answers. So only [`PINGS_MAX`] addresses ping: the lowest with `true`, then the lowest without the option.
+//! Unanswered addresses go first, and a silence is no miss if the router has answered an earlier ping of that round. Of the other
+//! addresses, [`LOOKUPS_MAX`] are looked up in each round, or all after a route has appeared or vanished.
 
 mod answers;
 pub(crate) mod reports;

@@ -1,6 +1,32 @@
 //! The end of every lease datagram: the serial counter, optional fields, their length, a checksum and a magic.
 //!
 //! UDP's own checksum is weak, and offloads and middleboxes may recompute it over damaged bytes.
+//!
+//! # Layout
+//!
+//! Numbers are little-endian. A datagram has these parts, in this order:
+//!
+//! | part | bytes |
+//! |---|---|
+//! | the lease message | see `core/leases/src/message/wire.rs` |
+//! | in a grant that refuses addresses | `RFSD` and their list |
+//! | optionally, in the answer to a heartbeat with tag 14 | `TAKN` and a list: the addresses that the requester is acquiring, and that another node has had since it did |
+//! | the serial counter | u64 the highest serial that the sender knows, u8 1 while it is recovering, `SERL` |
+//! | the fields, or *trailer* | see below |
+//! | the end | u8 the trailer's length, which may be 0; u32 checksum; `STDN` |
+//!
+//! Three kinds of message have a trailer:
+//!
+//! - A heartbeat: see `heartbeat.rs`.
+//! - A confirmation or a revocation, if the sender knows that the node in question has ever stopped gracefully. The trailer is the
+//!   u64 incarnation that last did so, for which the hook `node-lost` does not run (`lost_nodes.rs`).
+//! - A first-hand warning of a foreign list (message 11). The trailer is one of the sender's virtual IPs in 16 bytes, with IPv4
+//!   mapped into IPv6.
+//!
+//! The checksum covers all bytes before it, as u64 words, followed by one word with the remaining 0 to 7 bytes and zeros. The sum
+//! starts as the number of bytes. Each word is XORed in, and the sum is then multiplied by 0x9e3779b97f4a7c15 and rotated left by
+//! 29 bits. At the end its halves are XORed. A datagram without a valid checksum is dropped. A receiver adopts a higher serial
+//! before it answers.
 
 use alloc::vec::Vec;
 

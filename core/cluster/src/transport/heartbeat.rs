@@ -1,4 +1,44 @@
 //! What the cluster machine adds to a lease heartbeat: the report's free 64-bit field, and a trailer.
+//!
+//! # The report's free field
+//!
+//! | bits | meaning |
+//! |---|---|
+//! | 0 to 31 | CTDB's node flags |
+//! | 32 | the cluster has started |
+//! | 33 | the node has no addresses configured |
+//! | from 34 | a digest of the nodes that its `standin.toml` names, or 0 |
+//!
+//! # The trailer
+//!
+//! Numbers are little-endian, and times are microseconds unless stated otherwise. Later releases may append fields.
+//!
+//! | field | meaning |
+//! |---|---|
+//! | u64 | the sender's monotonic clock. While the sender answers promptly, the receiver compares its rate with its own, and logs `clock-apart` if they differ |
+//! | u8 | bit 0: its checks have not all run yet; bit 1: it is about to exit; bit 2: it cannot write the node list; bit 3: it starts drained next time; bit 4: it has a lease, but its start-up silence lasts; bit 5: it has no list, and may not found a cluster; bit 6: the last run of one of its checks has failed |
+//! | u64 | when its cluster was founded, from the node list's identity; 0 without one |
+//! | tagged fields | each a u8 tag, a u8 length and so many bytes, in any order. Unknown tags are skipped |
+//!
+//! The modules that use a tag encode it, so look here for a free number.
+//!
+//! | tag | meaning | fields |
+//! |---|---|---|
+//! | 1 | the last `pause` or `resume` that the sender knows | u64 version; u8 phase (0 unknown after a restart, 1 paused, 2 ended); u32 the node where it was given; u32 its age in seconds; u32 milliseconds left, all ones without a limit |
+//! | 8 | its limit for long grants, omitted if both are zero | u32 the longest timing that others may use; u32 the longest for which it may have given grants |
+//! | 9 | it replies to beacons | for each node that it has lost on a link: u16 that node's number; u16 the size of its own side |
+//! | 10 | a pair's echo | u64 incarnation and u64 number of the partner's newest heartbeat; u8 1 while the sender awaits consent |
+//! | 11 | in a pair, the daemon | u64 as in its beacons |
+//! | 12 | it has permits for all addresses that it has not released yet | none |
+//! | 13 | it probes gateways | for each link, in at most 60 bytes: u8 flags (1 IPv6, 2 silent, 4 vouches; 8 and 16 the same before a reunion); u8 the link's position among those of the following address; u16 the probe's age in milliseconds; a virtual IP |
+//! | 14 | it has kept the sockets of an address in its assignment | none |
+//! | 15 | always: it lets a peer tell whether an assignment has ended unserved | u32 how often its daemon has given up an address that the host had or was adding, or has added one with an unverified claim |
+//! | 16 | it passes gateway reports on, while one says "silent" | for each report of the last 0.5 s, in at most 120 bytes: u16 its origin's number; the report as in tag 13, with its age by now |
+//! | 17 | its TCP data is not acknowledged by nodes whose heartbeats arrive | u16 the number of each, for at most eight |
+//! | 18 | it has released addresses whose demotion is queued or runs: the call of `on-state` after MASTER, or the own `address-down`. The next holder's promotion waits while a peer names an address here, in `holds` or in `leaving` | a list, as in the heartbeat. Tags 18 and 19 share at most 64 bytes; a longer list is sent empty, and means all |
+//! | 19 | it has addresses whose MASTER or own `address-up` has not ended. Only the status uses this | the same |
+//! | 24 | its drain is stored | i64 when that began, in microseconds since 1970 |
+//! | 30 | it has units or holder-only checks. This counts for their turns if it contradicts older details | u8 1 if one is starting or is owed another start; if any has failed, u64 when the last retry is due, by the sender's clock |
 
 use alloc::vec::Vec;
 

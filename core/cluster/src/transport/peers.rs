@@ -245,6 +245,9 @@ impl Peer {
     }
 
     /// Whether a heartbeat was held up by TCP or a queue while the peer counted as down: its sender may be gone.
+    ///
+    /// One that has waited for less than `LATE` looks fresh. So after a stall, a node of a pair may briefly release the
+    /// addresses that such a heartbeat names, even if its partner has died since.
     pub(super) fn is_stale(&mut self, now: Instant, incarnation: u64, trailer: Option<Trailer>) -> bool {
         if self.up || !self.is_same_process(incarnation) {
             return false;

@@ -2,6 +2,43 @@
 //!
 //! A frame is the magic, a u32 length of the whole frame, a u8 kind and the message's fields, little-endian. Frames of
 //! an unknown kind and bytes after the last field are ignored, so later releases can add both.
+//!
+//! # Layout
+//!
+//! The magic is `STDN`, a frame has at most 4 MiB, and times are microseconds. A frame that cannot be decoded closes the
+//! connection, and is logged.
+//!
+//! | kind | sent | fields |
+//! |---|---|---|
+//! | 1 details | when the stream opens, and after each change | DETAILS |
+//! | 2 lease | with each datagram above 460 bytes, which may need IP fragments; with every datagram, once either side has received none for half a lease | flag: the sender is not receiving datagrams; list of u8: the datagram |
+//! | 3 command | for an operator's request that concerns the receiver | u64 id, COMMAND, u64 when it expires; then u8 1 if a drain with seconds is to be stored |
+//! | 4 result | in reply to a command | u64 id, optional text: the error |
+//! | 5 connections | when a client connection is registered or closed | flag: open; list of records (server ENDPOINT, client ENDPOINT) |
+//! | 6 repaired | when the sender has restored a missing address, or moved one to another interface | ADDRESS, text: old interface, text: new interface, u64 downtime |
+//! | 7 tunnel | for a request of the `ctdb` tool that concerns the receiver | list of u8: a CTDB packet |
+//! | 8 copy | in place of all kinds but 2, to a peer with several paths | u64 run, which differs at each start; u64 number, which grows; list of u8: the frame. It is ignored if its number has arrived before in this run or is 64 below the highest, and so are details that were overtaken |
+//! | 9 clients | when the holder's connections change; whole, when the stream opens and in reply to kind 11 | LIST, flag: empty the list first; list of CLIENT: opened; list of CLIENT: closed. At most 1,024 clients |
+//! | 10 clients offered | to a node that has begun to serve the list's address | LIST, u64 digest of the sender's copy |
+//! | 11 clients wanted | in reply, if the receiver's copy differs | LIST |
+//! | 12 clients reset | by the holder, after its last round of tickles: all nodes drop the list | LIST |
+//! | 40 serials | when the stream opens, and when the sender has acquired addresses | list of records (ADDRESS, u64 serial), for all that it holds |
+//! | 50 standby query | when a check of a reloaded file would make the sender ineligible for an address | u64 id |
+//! | 51 standby reply | in answer | u64 id, list of ADDRESS: what the sender can serve, without what its own pending reload would take from it |
+//! | 100 relay | while `standin incident` collects recordings | list of u8: a message of the flight recorder |
+//!
+//! | type | encoding |
+//! |---|---|
+//! | flag | u8, 0 or 1 |
+//! | optional | a flag, then the value if it is 1 |
+//! | list, text | u32 count, then the items, or the bytes in UTF-8. The receiver replaces control characters in text |
+//! | record | u32 length, then the fields; further fields are ignored |
+//! | ADDRESS, ENDPOINT | flag: IPv6, then 4 or 16 bytes; an endpoint adds a u16 port |
+//! | COMMAND | u8 1 (drain): STATE, optional u32 seconds; 2 (undrain): STATE; 3 (move here): ADDRESS; 10 (drain persistently); 11 (pin) and 12 (unpin): list of ADDRESS |
+//! | LIST | a record: floating ADDRESS, ADDRESS of the node that has held it, u64 serial. A node begins a new list each time it acquires the address |
+//! | CLIENT | a record: its ADDRESS, u16 its port, u16 the server's port |
+//! | STATE | u8 1 (drained), 2 (stopped) or 3 (banned) |
+//! | DETAILS | a record with the state of the sender's checks, interfaces, fence, claims, units and hooks. The table `layouts!` below lists its fields in order |
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

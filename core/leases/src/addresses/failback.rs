@@ -6,6 +6,10 @@
 //! Each machine keeps one `Failback` with its placement: `placement/assignment.rs` in `core/cluster`, and
 //! `machine/who_serves` in `core/ctdb`. Until `has_started`, it sets `Policy::failback` whatever the configuration says. The
 //! nodes report `has_started` to each other, so one that restarts does not begin a second start-up.
+//!
+//! The start-up ends three seconds after the last node has arrived, or after two minutes. `preempt = false` holds during it
+//! too, so that a replica which boots second is not promoted. Hosts that boot together follow their priorities nonetheless,
+//! because the leader first waits for the nodes that it hears.
 
 use standin_base::time::{Duration, Instant};
 

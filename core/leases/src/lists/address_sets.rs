@@ -5,6 +5,14 @@
 //!
 //! Nodes of different releases exchange these bytes, so they must not change. [`fitting_addresses`] predicts the size of what
 //! [`put_addresses`] writes, and has to agree with it.
+//!
+//! # Layout
+//!
+//! A set is a little-endian u32 with the number of its blocks, and then the blocks. A block begins with a u8 4 or 6, the 3 or 15
+//! shared bytes, and a u8 with its number of addresses minus 1. Up to 32 addresses follow as the last byte of each, and more as a
+//! bitmap of 32 bytes.
+//!
+//! In a bitmap, item n is bit n mod 8 of byte n / 8. That of a subset is padded to a whole byte.
 
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv6Addr};

@@ -6,6 +6,9 @@
 //! `Message::decode` refuses these datagrams. The callers are `core/cluster/src/transport/obsolete.rs` and
 //! `core/ctdb/src/machine/who_serves/majority.rs`. Both versions begin with the same fields: the magic, the version, the sender's
 //! number, the identifier of its voter list, and the kind of message.
+//!
+//! A datagram of version 1 does not prove that its sender is obsolete. Release 0.8.0 sends them to a silent partner, and in CTDB
+//! mode until it has heard a heartbeat.
 
 use standin_base::bytes::Reader;
 

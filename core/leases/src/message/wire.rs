@@ -1,11 +1,41 @@
 //! The bytes of the lease protocol's messages (version 2), which the cluster machine and the CTDB machine send as datagrams.
 //!
 //! A datagram is a header (the magic, the version, the sender's number, and the identifier of its voter list), the kind of
-//! message, and the message's fields. `docs/development/lease-protocol.md` lists the bytes.
+//! message, and the message's fields. `docs/development/lease-protocol.md` says when each message is sent.
 //!
 //! Nodes of different releases exchange them, so no field may move. A decoder ignores trailing bytes, so that later releases can
 //! append fields. But `core/cluster` already appends its own (`transport/datagram.rs`): a trailer to every datagram, and address
 //! lists to grants. It finds those lists at a fixed offset, `GRANT_BYTES`, so a new field in `Grant` would break it.
+//!
+//! # Layout
+//!
+//! Numbers are little-endian, times are microseconds, and a flag is a u32 of 0 or 1. A truncated datagram is dropped.
+//!
+//! | part | bytes | fields |
+//! |---|---|---|
+//! | header | 24 | u32 0x534c4541, u32 version, u32 sender, u64 name of its voter list, u32 kind |
+//! | TERM | 20 | u64 number, u32 leader, u64 its incarnation; compared in this order |
+//! | SET | 32 | nodes 0 to 255: node n is bit n mod 8 of byte n / 8 |
+//! | REPORT | 104 + n | u64 incarnation, u64 last assignment accepted, flag: has a lease, SET it receives from, SET it reaches, u64 flags, u64 digest of its lists, u32 n, and n bytes of lists (`lists.rs`). n is 0 if the lists are omitted |
+//!
+//! | kind | after the header |
+//! |---|---|
+//! | 1 heartbeat | u64 sequence number, u64 requested grant length, TERM, SET excluded by this leader, REPORT |
+//! | 2 grant | u64 number and u64 incarnation of the heartbeat, TERM, u64 known digest of the receiver's lists |
+//! | 3 revoked | u64 incarnation |
+//! | 4 expiry query | u32 node, u64 query number, TERM, u64 validity of a confirmation |
+//! | 5 expiry confirmation | u32 node, u64 query number, TERM |
+//! | 6 vote request | flag: vote (else pre-vote), u32 how many nodes it reaches, TERM |
+//! | 7 vote | the same flag, TERM, REPORT |
+//! | 8 resignation | u32 successor or 0xffffffff, TERM |
+//! | 9 assignment | TERM, u64 receiver's incarnation, u64 its last granted heartbeat, u64 sequence number, a set of addresses (`lists/address_sets.rs`) |
+//! | 10 revocation | u32 node, u64 incarnation, TERM |
+//! | 11 foreign list | flag: the sender holds a lease itself |
+//! | 12 node list | flag: committed, and the list (`node_list/wire.rs`) |
+//! | 13 list stored | u32 how many lists its leader had proposed before, TERM of that leader |
+//!
+//! The caller defines a report's flags: see `core/cluster/src/transport/heartbeat.rs`. It also supplies the name of the voter list,
+//! which is `NodeList::name` with `standin.toml`, and `name_of` in `core/ctdb/src/machine/who_serves/majority.rs` in CTDB mode.
 
 use alloc::vec::Vec;
 

@@ -5,6 +5,18 @@
 //!
 //! The bytes of the version and the nodes must never change: their digest is the list's *name*, and a voter grants only to
 //! nodes whose list has the same name as its own.
+//!
+//! # Layout
+//!
+//! Numbers are little-endian.
+//!
+//! | part | fields |
+//! |---|---|
+//! | version | the term of the leader that proposed the list (`message/wire.rs`), u32 how many it had proposed before; compared in this order |
+//! | nodes | u32 count; for each node: u32 number, u8 flags (1 voter, 2 not leaving, 4 IPv6), its address |
+//! | `CLID`, the identity | u64 incarnation of the first leader, u64 name of the first list |
+//! | `FRCD`, a forced quorum | u32 size of a majority before it was forced, u32 count, u32 number of each lost node |
+//! | `QRUM`, with two voters | u8 their quorum |
 
 use alloc::collections::BTreeSet;
 use core::net::IpAddr;

@@ -1,4 +1,7 @@
 //! Finds what would run on a former holder: the units that a stop leaves running, and those that start a service again.
+//!
+//! A socket, timer or path is reported if it triggers the unit or one of its servers, and is enabled, active or started by
+//! another unit. It is not reported if it is listed, or stops with a listed unit.
 
 use std::collections::BTreeSet;
 

@@ -3,6 +3,9 @@
 //! `systemctl show` costs more CPU time than the whole daemon, and loads an inactive unit again, which repeats its warnings in
 //! the journal. So an answer is reused while nothing hints at a change: systemd keeps a link for each invocation of a unit
 //! that has run a process, the main process lives, and the directories of unit files are the same.
+//!
+//! A standby thus asks systemd every 30 s. A socket, timer, path or plain target leaves no such hints, so a standby asks about
+//! it every 5 s, and the holder twice a second.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,6 +2,18 @@
 //!
 //! A file is named by its path from the configuration's directory, in which the main file always is `standin.toml`. A script
 //! is named by its absolute path.
+//!
+//! # Modes and owners
+//!
+//! The *source* is the host on which `apply` runs. A file may hold a password, so a copy keeps the source's mode, and an
+//! existing file never becomes more readable.
+//!
+//! - A new directory gets the mode that it has on the source. A directory that Standin already uses keeps its mode, because
+//!   the host's checks may run as other users.
+//! - So if `/etc/standin` has mode 700 on the source and 755 on another host, the configuration and any new or changed script
+//!   become private on that host instead. An unchanged script keeps its permissions.
+//! - A file that is new, or ceases to be public, gets the owner and group that it has on the source, if the host has them. If
+//!   the applied file is not the source's own configuration, that owner is root.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};

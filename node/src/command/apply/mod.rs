@@ -66,9 +66,6 @@ use crate::runtime::cluster_key::key_file;
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Check, copy and load the configuration on all hosts, over ssh
-///
-/// It shows the changes and asks first. It sets up new hosts, adds and removes nodes in the safe order, and calls sudo where
-/// needed. If it is interrupted, the same command continues.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   # After editing /etc/standin/standin.toml on this host

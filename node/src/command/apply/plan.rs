@@ -1,11 +1,12 @@
 //! The steps of `standin apply`, as a pure function of the goal and the hosts. They are the procedures of
-//! `docs/guides/maintenance.md`, and follow from what the hosts have now, so a second run continues the first.
+//! `docs/guides/without-ssh.md`, and follow from what the hosts have now, so a second run continues the first.
 
 mod keys;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use standin_base::manual;
 use standin_leases::node_list::NodeList;
 
 use self::keys::Keys;
@@ -153,15 +154,16 @@ fn check_hosts(goal: &Goal, survey: &Survey, parts: &Parts) -> Result<(), String
         survey.check_identity(*node, &name, goal.file.nodes.contains(node))?;
         if let Some(own) = host.running_as().filter(|own| own != node) {
             return Err(format!(
-                "{name} runs as {own}, and a new node address needs a restart: see \"Renumber hosts\" in \
-                 docs/guides/maintenance.md"
+                "{name} runs as {own}, and a new node address needs a restart: see {}",
+                manual::section("docs/guides/change-nodes.md, Renumber hosts")
             ));
         } else if !host.has_systemctl
             && (parts.leaving.contains(node)
                 || goal.starts_daemons && parts.joining.contains(node) && !host.runs())
         {
             return Err(format!(
-                "{name} has no systemd, so start or stop it by hand: see docs/guides/maintenance.md"
+                "{name} has no systemd, so start or stop it by hand: see {}",
+                manual::installed("docs/guides/without-ssh.md")
             ));
         }
     }

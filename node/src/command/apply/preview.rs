@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use similar::TextDiff;
 
+use standin_base::manual;
 use standin_cluster::Suggested;
 
 use super::copies::{Copies, Difference};
@@ -110,7 +111,10 @@ pub(super) fn check(
         )));
     }
     errors.extend(restarts.iter().map(|change| {
-        format!("{change}, which this command does not do: see \"Restart the daemons\" in docs/guides/maintenance.md")
+        format!(
+            "{change}, which this command does not do: see {}",
+            manual::section("docs/guides/maintenance.md, Restart the daemons")
+        )
     }));
     if !errors.is_empty() {
         return Err(Failure::config(errors.join("\n")));

@@ -19,10 +19,6 @@ use super::failure::{Failure, Outcome};
 use super::table::sentence;
 
 /// Watch real failovers on this machine, without root
-///
-/// Runs a cluster and a client in private namespaces. It cuts a host's power, partitions the cluster and drains a node,
-/// and reports the client's downtime. It changes neither this machine's network nor its files. It needs bash, iproute2
-/// and util-linux.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   # Watch three failovers

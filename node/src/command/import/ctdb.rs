@@ -5,6 +5,7 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use standin_base::manual;
 use standin_core::text::decode;
 use standin_core::time::Duration;
 use standin_ctdb::files::public_addresses::{PublicAddress, PublicAddresses};
@@ -163,13 +164,13 @@ fn scripts(folder: &Path, taken: &mut Vec<String>, notes: &mut Notes) -> Vec<Sec
         if ["48.netbios", "49.winbind", "50.samba"].contains(&script.as_str()) {
             let what = "the service queries CTDB: keep ctdbd for its databases, and run Standin beside it \
                 (docs/ctdb/samba.md)";
-            notes.add(Kind::Missing, place, what);
+            notes.add(Kind::Missing, place, manual::installed(what));
             continue;
         }
         if SERVICES.contains(&script.as_str()) {
             let what = "the service queries CTDB: keep this cluster on CTDB's files, where `standind` can replace \
                 ctdbd (docs/ctdb/replace-ctdbd.md), or add a [[check]] of your own";
-            notes.add(Kind::Missing, place, what);
+            notes.add(Kind::Missing, place, manual::installed(what));
             continue;
         }
         let what = format!(

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use standin_base::manual;
+
 use super::keepalived::host::{Host, Instance};
 use super::notes::{Kind, Notes};
 
@@ -33,11 +35,10 @@ pub(super) fn nodes(
         }
     }
     if hosts.iter().all(|host| host.is_empty() || all.len() < 2 && host.instances.is_empty()) {
-        return Err(
+        return Err(manual::installed(
             "there is nothing to import (expected a `vrrp_instance`); Pacemaker is migrated by hand: see \
-             docs/guides/migrate.md"
-                .to_owned(),
-        );
+             docs/guides/pacemaker.md",
+        ));
     }
     if all.len() < 2 {
         return Err(unknown(hosts.len(), named, first.is_some()));

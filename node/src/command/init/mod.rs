@@ -9,6 +9,7 @@ use std::path::Path;
 
 use nix::unistd::geteuid;
 use serde_json::json;
+use standin_base::manual;
 use standin_cluster::summarise;
 
 use self::commands::Commands;
@@ -25,10 +26,6 @@ use crate::runtime::cluster_key::key_file;
 const COLUMNS: usize = 80;
 
 /// Set up a new cluster: write a minimal configuration and a key
-///
-/// Writes /etc/standin/standin.toml and /etc/standin/key, checks this host, and prints the commands for the other hosts.
-/// It starts nothing, and never overwrites a key or a configuration. It replaces only a template or a file of comments,
-/// which it keeps as standin.toml.orig. Run it again to repeat the check and see the commands again.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
   # Two hosts that share one virtual IP
@@ -91,10 +88,10 @@ pub(crate) fn init(arguments: &Init, socket: Option<&Path>, as_json: bool) -> Ou
 
 fn set_up(arguments: &Init, socket: Option<&Path>) -> Outcome<(Draft, Written)> {
     if instance::name().is_some() {
-        return Err(Failure::usage(
+        return Err(Failure::usage(manual::installed(
             "--instance: an instance is a witness of an existing cluster: copy that cluster's files, as \
              docs/guides/two-nodes.md describes",
-        ));
+        )));
     }
     let draft = Draft::new(arguments)?;
     if !geteuid().is_root() {

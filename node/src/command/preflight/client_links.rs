@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::net::IpAddr;
 
+use standin_base::manual;
 use standin_cluster::{Status, summarise};
 
 use crate::config::ClusterFile;
@@ -104,9 +105,10 @@ pub(super) fn heartbeat_advice(file: &ClusterFile, own: IpAddr, host: &Host) -> 
     (file.nodes.len() > 1 && are_apart).then(|| {
         format!(
             "all heartbeats use {}, and none the clients' link ({}): add a second heartbeat path there, so that a fault of \
-             the heartbeats' network does not cut this host off (see \"A second heartbeat path\" in docs/guides/network.md)",
+             the heartbeats' network does not cut this host off (see {})",
             joined(heartbeats, ", "),
-            joined(clients, ", ")
+            joined(clients, ", "),
+            manual::section("docs/guides/network.md, A second heartbeat path")
         )
     })
 }

@@ -37,6 +37,7 @@ use crate::os::realtime::may_change_addresses;
 use crate::report::protection;
 use nix::unistd::geteuid;
 use serde::Serialize;
+use standin_base::manual;
 use standin_cluster::{CheckConfig, HostName, Status, summarise};
 use standin_leases::node_list_file;
 
@@ -493,12 +494,14 @@ fn look_for_programs(file: &ClusterFile, host: &Host, findings: &mut Findings) -
         } else if name == "ctdbd" {
             findings.wrong.add(conflict(format!(
                 "ctdbd runs here and {serves}: stop it before the daemon starts on this host, or remove its \
-                 public_addresses to run both, as docs/ctdb/samba.md explains"
+                 public_addresses to run both, as {} explains",
+                manual::installed("docs/ctdb/samba.md")
             )));
         } else {
             findings.wrong.add(conflict(format!(
                 "{name} runs here and {serves}: stop it before the daemon starts on this host; \
-                 docs/guides/migrate.md explains how to switch over"
+                 {} explains how to switch over",
+                manual::installed("docs/guides/migrate.md")
             )));
         }
         all.extend(here);
@@ -512,8 +515,10 @@ fn look_for_addresses(file: &ClusterFile, host: &Host, served: &BTreeSet<IpAddr>
         if let Some(interface) = host.interface_with(public) {
             let address = public.address;
             let instead = match interface.as_str() {
-                "lo" => "; an IPVS real server needs a local route instead, as docs/guides/ipvs.md explains",
-                _ => "",
+                "lo" => manual::installed(
+                    "; an IPVS real server needs a local route instead, as docs/guides/ipvs.md explains",
+                ),
+                _ => String::new(),
             };
             findings.warnings.add(format!(
                 "{address} is on {interface} although no daemon runs here: remove it from the host's network \

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use standin_base::manual;
+
 use crate::config::ClusterFile;
 
 /// How `nmcli` prints a timeout of `infinity`.
@@ -24,7 +26,8 @@ pub(super) fn warnings(file: &ClusterFile) -> Vec<String> {
     let warning = |(uuid, interface)| {
         format!(
             "NetworkManager would stop configuring {interface} if its DHCP server is late: run `nmcli connection modify {uuid} \
-             ipv4.dhcp-timeout infinity`, and set `keep-configuration=no`, as docs/guides/network.md explains"
+             ipv4.dhcp-timeout infinity`, and set `keep-configuration=no`, as {} explains",
+            manual::installed("docs/guides/network.md")
         )
     };
     exposed.map(warning).collect()

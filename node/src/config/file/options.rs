@@ -22,6 +22,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use standin_base::address_syntax::PublicAddress;
+use standin_base::manual;
 use standin_core::address_options::is_link_local;
 use standin_core::time::Duration;
 
@@ -250,5 +251,5 @@ pub fn template() -> String {
         }
         listed(section).for_each(|option| option.describe(&mut out, true));
     }
-    out.replace(&format!("#{}", key_line::KEY_LINE), key_line::KEY_LINE)
+    manual::installed(&out).replace(&format!("#{}", key_line::KEY_LINE), key_line::KEY_LINE)
 }

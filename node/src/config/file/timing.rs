@@ -154,6 +154,39 @@ mod tests {
         parse(&text).map_err(|problems| problems.render("file", &text))
     }
 
+    /// Generates the manual's table of failover times.
+    #[test]
+    fn the_reference_pages_are_current() {
+        // Rounds down, so that the table promises no more than a timing tolerates.
+        let time = |millis: u64| match (millis / 1_000, millis % 1_000 / 100) {
+            (0, _) => format!("{millis} ms"),
+            (seconds, 0) => format!("{seconds} s"),
+            (seconds, tenths) => format!("{seconds}.{tenths} s"),
+        };
+        let mut text = String::from(
+            "\n| `timing` | wait | tolerated stall | round trip | packet loss | use it for |\n\
+             |---|--:|--:|--:|--:|---|\n",
+        );
+        for (name, purpose) in [
+            ("30ms", "physical hosts on one switch"),
+            ("100ms", "dedicated hosts on one switch"),
+            ("fast", "lightly loaded hosts"),
+            ("normal", "most clusters"),
+            ("1s", "distant sites"),
+            ("5s", "virtual machines that pause"),
+        ] {
+            let row = file(&format!("timing = '{name}'")).unwrap().tolerance(None);
+            text += &format!(
+                "| `\"{name}\"` | {} | {} | {} | {} % | {purpose} |\n",
+                time(row.failover_ms),
+                time(row.tolerated_stall_ms),
+                time(row.tolerated_round_trip_ms),
+                row.tolerated_loss_percent
+            );
+        }
+        crate::reference_pages::compare("docs/guides/network.md", "failover times", &text);
+    }
+
     #[test]
     fn a_timing_is_a_name_or_a_duration_within_its_limits() {
         let failover = |millis| Profile::Failover(Duration::from_millis(millis));

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use standin_base::manual;
 use standin_core::host::Script;
 
 use crate::os::mutex::lock;
@@ -67,8 +68,9 @@ fn explain(found: &[Found]) -> String {
     };
 
     let mut lines: Vec<String> = found.iter().map(cause).collect();
-    lines
-        .push("keep ctdbd on this host; for Samba, Standin can run beside it: see docs/ctdb/samba.md".into());
+    lines.push(manual::installed(
+        "keep ctdbd on this host; for Samba, Standin can run beside it: see docs/ctdb/samba.md",
+    ));
     lines.extend(found.iter().map(disable));
     lines.push(format!(
         "if it needs no such records, as with NFSv4 alone: put {VARIABLE}=1 into /etc/default/standin-ctdb, or use --without-records"

@@ -30,7 +30,7 @@ pub enum Fence {
     Packets,
     /// The guard process removes them
     Guard,
-    /// They also expire in the kernel; failover takes 2.5 s longer, and all nodes need this setting
+    /// They also expire in the kernel; a failover takes 3.2 s instead of 0.43 s by default, and all nodes need this setting
     Kernel,
 }
 

@@ -1,4 +1,4 @@
-//! The guide on clouds, and the script for AWS. A fourth host runs the mock moto, behind a proxy that injects faults.
+//! The guides on clouds and on AWS, and the script for AWS. A fourth host runs the mock moto, behind a proxy that injects faults.
 //! No host has a route to anything else.
 
 use std::fs;
@@ -24,7 +24,7 @@ const ELASTIC: &str = "203.0.113.10";
 fn slow_a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
     let Some(mut aws) = Aws::new("guide-aws") else { return };
     aws.fault(0, "read-only");
-    aws.follow("## AWS: a private address", "## AWS: an elastic IP");
+    aws.follow("## A private address", "## An elastic IP");
     aws.prints(2, "standin addresses", &format!("{ROUTED}  1 (10.0.0.2) …claim verified"));
     aws.assert_routes_to(1);
     aws.prints(0, "journalctl", "…(UnauthorizedOperation) when calling the ReplaceRoute operation…");
@@ -42,7 +42,7 @@ fn slow_a_route_on_aws_survives_a_refusal_throttling_and_a_late_call() {
 #[ignore = "slow: measures how soon late calls are corrected"]
 fn slow_late_calls_on_aws_are_corrected() {
     let Some(mut aws) = Aws::new("aws-late") else { return };
-    aws.follow("## AWS: a private address", "## AWS: an elastic IP");
+    aws.follow("## A private address", "## An elastic IP");
     let mut times = Vec::new();
     for delay in [0, 2_300, 7_600, 19_900, 50_200] {
         let host = (aws.route_target().unwrap() + 1) % 3;
@@ -55,8 +55,8 @@ fn slow_late_calls_on_aws_are_corrected() {
 #[ignore = "slow: each call of aws takes a second"]
 fn slow_an_elastic_ip_on_aws() {
     let Some(mut aws) = Aws::new("guide-eip") else { return };
-    aws.follow("## AWS: a private address", "## AWS: an elastic IP");
-    aws.follow("## AWS: an elastic IP", "## Hetzner: floating IPs");
+    aws.follow("## A private address", "## An elastic IP");
+    aws.follow("## An elastic IP", "## Several elastic IPs");
     aws.prints(0, "standin addresses", &format!("{ELASTIC} …claim verified"));
     let old = aws.elastic_ip_target().unwrap();
 
@@ -232,7 +232,7 @@ impl Aws {
         aws.table = aws.create(&format!("CreateRouteTable&VpcId={}", aws.vpc), "routeTableId");
         aws.allocation = aws.create(&format!("AllocateAddress&Domain=vpc&Address={ELASTIC}"), "allocationId");
         let subnet = aws.create(&format!("CreateSubnet&VpcId={}&CidrBlock=10.0.0.0/24", aws.vpc), "subnetId");
-        let page = page("guides/clouds.md");
+        let page = page("guides/clouds-aws.md");
         let settings = blocks(&page).into_iter().find(|block| block.0 == "ini").unwrap().1;
         for host in 0..3 {
             let interface =
@@ -255,7 +255,7 @@ impl Aws {
 
     /// Follows a part of the guide, with the mock's IDs.
     fn follow(&mut self, from: &str, to: &str) {
-        let page = page("guides/clouds.md").replace("/usr/lib/standin/claim-aws", &self.script);
+        let page = page("guides/clouds-aws.md").replace("/usr/lib/standin/claim-aws", &self.script);
         let page = page.replace("rtb-0example", &self.table).replace("eipalloc-0example", &self.allocation);
         self.reader.follow_text(page.split_once(from).unwrap().1.split_once(to).unwrap().0);
     }

@@ -1,4 +1,4 @@
-//! The guide's section on Hetzner, and its script. The fourth host imitates the API, and is the client.
+//! The guide on Hetzner, and its script. The fourth host imitates the API, and is the client.
 //! No host has a route to anything else.
 
 use std::fs;
@@ -154,7 +154,7 @@ fn the_script_refuses_wrong_settings_for_hetzner_and_hides_the_token() {
 #[test]
 fn the_guides_test_of_the_settings_needs_a_token_that_may_write_and_moves_nothing() {
     let Some(cloud) = Hetzner::quick("hz-check") else { return };
-    let guide = section("guides/clouds.md", "Hetzner: floating IPs");
+    let guide = section("guides/clouds-hetzner.md", "Floating IPs");
     let step = blocks(&guide).into_iter().find(|block| block.0 == "sh").unwrap().1;
     let step = step.replace("/usr/lib/standin/", "/run/shared/").replace("4711", "10");
 
@@ -207,7 +207,7 @@ fn slow_concurrent_and_slow_actions_at_hetzner() {
 #[ignore = "slow: measures a failover"]
 fn slow_floating_ips_at_hetzner_survive_a_power_loss() {
     let Some(mut cloud) = Hetzner::new("guide-hz") else { return };
-    cloud.follow("Hetzner: floating IPs");
+    cloud.follow("Floating IPs");
     cloud.reader.assert_no_warnings();
     let seen = cloud.reader.on(0, "standin status --verbose; standin status --json; journalctl");
     assert!(!seen.contains(&token()));
@@ -244,8 +244,8 @@ fn slow_five_quiet_addresses_use_under_a_tenth_of_hetzners_budget() {
 #[ignore = "slow: measures a failover, and the repair of a late write"]
 fn slow_a_holder_repairs_an_alias_that_a_late_write_has_erased() {
     let Some(mut cloud) = Hetzner::new("guide-alias") else { return };
-    cloud.follow("Hetzner: floating IPs");
-    cloud.follow("Hetzner: alias IPs");
+    cloud.follow("Floating IPs");
+    cloud.follow("Alias IPs");
     let address = ALIASES[0].0.parse().unwrap();
     cloud.reader.seconds_until_answered(&[address], CLIENT, Instant::now());
     let holder = cloud.holder(address);
@@ -260,7 +260,7 @@ fn slow_a_holder_repairs_an_alias_that_a_late_write_has_erased() {
 
 /// The section `[claims]` of the guide's file.
 fn claim_options() -> String {
-    let guide = section("guides/clouds.md", "Hetzner: floating IPs");
+    let guide = section("guides/clouds-hetzner.md", "Floating IPs");
     let (_, rest) = guide.split_once("\n[claims]\n").unwrap();
     let (options, _) = rest.split_once("[[address]]").unwrap();
     format!("[claims]\n{options}")
@@ -304,7 +304,7 @@ impl Hetzner {
 
     /// The guide's file, with the imitation's values.
     fn write_settings(&self, host: usize) {
-        let guide = section("guides/clouds.md", "Hetzner: floating IPs");
+        let guide = section("guides/clouds-hetzner.md", "Floating IPs");
         let text = blocks(&guide).into_iter().find(|block| block.0 == "ini").unwrap().1;
         let text = text.replace("1234567", &(host + 1).to_string()).replace("YourToken", &token());
         let file = self.reader.bed.root(host).unwrap().join(&SETTINGS[1..]);
@@ -317,7 +317,7 @@ impl Hetzner {
         if self.reader.file.is_empty() {
             self.reader.start_routed_service();
         }
-        let guide = section("guides/clouds.md", heading).replace("/usr/lib/standin/", "/run/shared/");
+        let guide = section("guides/clouds-hetzner.md", heading).replace("/usr/lib/standin/", "/run/shared/");
         self.reader.follow_text(
             &guide.replace("4711", "10").replace("4712", "64").replace("4713", "7").replace("enp7s0", "eth0"),
         );

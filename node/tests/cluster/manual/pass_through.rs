@@ -1,11 +1,11 @@
-//! The guide's file for GCP and Azure, behind an imitation of each load balancer.
+//! The file of the guides on GCP and Azure, behind an imitation of each load balancer.
 
 use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Instant;
 
 use super::routed_clients::CLIENT;
-use super::{Reader, section};
+use super::{Reader, blocks, page};
 use crate::LIMIT;
 use crate::common::bed::{has_words, shows, wait};
 
@@ -16,9 +16,15 @@ const FRONT_END: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 51, 100, 10));
 fn follow_the_guide(name: &str) -> Option<Reader> {
     let mut reader = Reader::new(name, 4)?;
     reader.share_key();
-    reader.follow_text(&section("guides/clouds.md", "GCP and Azure"));
+    reader.follow_text(&page("guides/clouds-gcp.md"));
     reader.wait_until_healthy();
     Some(reader)
+}
+
+/// The other tests follow only the guide on GCP.
+#[test]
+fn the_guide_on_azure_has_the_same_file_and_commands() {
+    assert_eq!(blocks(&page("guides/clouds-azure.md")), blocks(&page("guides/clouds-gcp.md")));
 }
 
 #[test]

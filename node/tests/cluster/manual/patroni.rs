@@ -66,8 +66,8 @@ fn slow_patroni() {
     let (_, verification) = setup.split_once("Ask each address").unwrap();
     for (old, new) in [(1, 2), (2, 3), (3, 1), (1, 2), (2, 3)] {
         reader.on(3, writes_continue);
-        let names = format!("--master pg{old} --candidate pg{new}");
-        let switchover = switchover.replace("--master pg1 --candidate pg2", &names);
+        let names = format!("--leader pg{old} --candidate pg{new}");
+        let switchover = switchover.replace("--leader pg1 --candidate pg2", &names);
         reader.follow_text(&switchover.replace("# On 10.0.0.2", &format!("# On 10.0.0.{new}")));
         reader.follow_text(verification);
         wait_for_replicas(&reader, new - 1);

@@ -49,7 +49,7 @@ const BEYOND_BOUND: Duration = Duration::from_secs(5);
 pub(super) struct Entry {
     pub(super) exception: Exception,
     /// Of a limit, why no cluster could do better or what that would cost. Of a defect, its cause.
-    #[cfg_attr(not(test), expect(dead_code, reason = "it is for the generated page"))]
+    #[cfg_attr(not(test), expect(dead_code, reason = "it is for the test of the manual"))]
     pub(super) reason: &'static str,
     pub(super) cases: Vec<Case>,
 }

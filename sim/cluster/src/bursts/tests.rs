@@ -1,6 +1,6 @@
-//! The table of faults, the file of exceptions with its scenarios, and the page that is generated from it.
+//! The table of faults, the file of exceptions with its scenarios, and the manual's mentions of them.
 
-use std::{env, fs};
+use std::fs;
 
 use proptest::prelude::*;
 use standin_base::time::Duration;
@@ -20,10 +20,11 @@ use crate::oracle::{Evidence, Finding, Harm};
 
 const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/bursts/exceptions");
 const ACCEPTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/oracle/accepted");
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/simulator/exceptions.md");
-const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference");
-const DEFECTS_PAGE: &str = "known-defects.md";
-const LIMITS_PAGES: [&str; 4] = ["limits.md", "leases.md", "placement-rules.md", "reachability-rules.md"];
+const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
+const LIMITS_PAGE: &str = "reference/limits.md";
+/// The other pages that may state a limit, beside the setting that it concerns.
+const SUBJECT_PAGES: [&str; 4] =
+    ["reference/fences.md", "guides/health-checks.md", "guides/placement.md", "guides/reachability.md"];
 
 /// The burst that a scenario was printed from.
 pub(super) fn burst_of(text: &str) -> Burst {
@@ -229,55 +230,39 @@ proptest! {
     }
 }
 
-fn row(entry: &Entry) -> String {
-    let describe = |harm: Harm| {
-        let harms = entry.cases.iter().flat_map(|case| &case.harms).filter(|(other, _)| *other == harm);
-        Some(match harms.map(|(_, bound)| *bound).max_by_key(|bound| (bound.is_none(), *bound))? {
-            None => format!("lasting {}", harm.name()),
-            Some(Duration::ZERO) => harm.name().to_owned(),
-            Some(bound) => format!("{} of {bound}", harm.name()),
-        })
-    };
-    let harms = Vec::from_iter(Harm::ALL.into_iter().filter_map(describe)).join(", ");
-    let Exception { name, sentence, .. } = entry.exception;
-    format!("| `{name}` | {sentence} | {harms} | {} |\n", entry.reason)
+/// Whether the entry has a harm, with its bound, that passes `test`.
+fn has_harm(entry: &Entry, test: fn(Harm, Option<Duration>) -> bool) -> bool {
+    entry.cases.iter().flat_map(|case| &case.harms).any(|(harm, bound)| test(*harm, *bound))
 }
 
+/// The names in the comments of a page.
+fn names_in(text: &str) -> impl Iterator<Item = &str> {
+    text.split("<!--").skip(1).flat_map(|comment| comment.split("-->").next().unwrap().split_whitespace())
+}
+
+/// The pages are written by hand. A paragraph or a table's cell ends with the names of its entries, in a comment.
 #[test]
 fn the_manual_lists_the_exceptions() {
-    let page = fs::read_to_string(PAGE).unwrap();
-    let mut generated = page.split("\n## ").next().unwrap().to_owned();
-    for (heading, reason, is_defect) in [("Known defects", "cause", true), ("Accepted limits", "why", false)]
-    {
-        let entries = exceptions::all().iter().filter(|entry| entry.exception.is_defect == is_defect);
-        let rows: String = entries.map(row).collect();
-        generated += &format!(
-            "\n## {heading}\n\n| name | what happens | at worst | {reason} |\n|---|---|---|---|\n{rows}"
-        );
-    }
-    if env::var_os("STANDIN_RECORD").is_some() {
-        fs::write(PAGE, generated).unwrap();
-    } else {
-        assert!(page == generated, "run `STANDIN_RECORD=1 cargo xtask test the_manual_lists_the_exceptions`");
-    }
-}
+    let read = |page: &str| fs::read_to_string(format!("{MANUAL}/{page}")).unwrap();
+    let (limits_page, subject_pages) = (read(LIMITS_PAGE), SUBJECT_PAGES.map(read));
+    let (before, rest) = limits_page.split_once("\n## Known defects\n").unwrap();
+    let (defects, after) = rest.split_once("\n## ").unwrap_or((rest, ""));
+    let limits = [before, after].into_iter().chain(subject_pages.iter().map(String::as_str));
+    let mut named = Vec::from_iter(limits.flat_map(names_in).map(|name| (name, false)));
+    named.extend(names_in(defects).map(|name| (name, true)));
+    named.sort_unstable();
 
-/// Those pages are written by hand. A paragraph ends with the names of its entries, in a comment.
-#[test]
-fn the_operators_pages_name_each_exception_once() {
-    let read = |page: &str| fs::read_to_string(format!("{REFERENCE}/{page}")).unwrap();
-    let mut pages = vec![(read(DEFECTS_PAGE), true)];
-    pages.extend(LIMITS_PAGES.map(|page| (read(page), false)));
-    let mut named = Vec::new();
-    for (text, is_defect) in &pages {
-        for comment in text.split("<!--").skip(1) {
-            let names = comment.split("-->").next().unwrap().split_whitespace();
-            named.extend(names.map(|name| (name, *is_defect)));
+    let mut expected = Vec::new();
+    for entry in exceptions::all() {
+        let Exception { name, is_defect, .. } = entry.exception;
+        if !is_defect || has_harm(entry, |harm, bound| harm == Harm::Split || bound.is_none()) {
+            expected.push((name, is_defect));
+        }
+        if has_harm(entry, |harm, bound| harm == Harm::Split || (harm == Harm::Outage && bound.is_none())) {
+            let is_named = names_in(&limits_page).any(|other| other == name);
+            assert!(is_named, "{LIMITS_PAGE} must name and explain `{name}`: {}", entry.reason);
         }
     }
-    named.sort_unstable();
-    let mut listed =
-        Vec::from_iter(exceptions::all().iter().map(|it| (it.exception.name, it.exception.is_defect)));
-    listed.sort_unstable();
-    assert_eq!(named, listed, "expected each name once, and only the defects in {DEFECTS_PAGE}");
+    expected.sort_unstable();
+    assert_eq!(named, expected, "expected each name once, and only the defects under \"Known defects\"");
 }

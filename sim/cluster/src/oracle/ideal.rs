@@ -13,13 +13,13 @@ pub(crate) const AT_ONCE: Duration = Duration::from_millis(100);
 const DEAD_PORT: Duration = Duration::from_millis(3_500);
 /// `docs/guides/services.md`: how soon a unit's crash is noticed.
 const UNIT_CRASH: Duration = Duration::from_millis(500);
-/// `docs/reference/leases.md`: "a host cannot add an address".
+/// `docs/reference/guarantees.md`: "a host cannot add an address".
 const REFUSED_ADDRESS: Duration = Duration::from_secs(1);
-/// `docs/reference/placement-rules.md`: after an outage of all nodes, the leader waits for the last holder.
+/// `docs/guides/placement.md`: after an outage of all nodes, the leader waits for the last holder.
 pub(super) const LAST_HOLDER: Duration = Duration::from_secs(1);
-/// The same page: if single links fail, the leader hands leadership over.
+/// `core/cluster/src/placement/stranded.rs`: if single links fail, the leader hands leadership over.
 const SINGLE_LINKS: Duration = Duration::from_secs(1);
-/// `docs/reference/limits.md`: while UDP is blocked, the nodes must connect again by TCP after a further fault.
+/// `docs/guides/network.md`: while UDP is blocked, the nodes must connect again by TCP after a further fault.
 pub(super) const WITHOUT_UDP: Duration = Duration::from_secs(2);
 /// `docs/development/beacons.md`: the notice that a node of a pair gives before it takes an address without consent.
 const NOTICE: Duration = Duration::from_millis(300);

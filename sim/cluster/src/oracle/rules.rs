@@ -24,7 +24,7 @@ use super::record::{Record, Session};
 use super::timeline::{Timeline, before, describe, length, spans};
 use super::{Evidence, Finding, Harm};
 
-/// `docs/reference/leases.md`: how soon a new holder resets idle clients, at its third attempt.
+/// `docs/reference/fences.md`: how soon a new holder resets idle clients, at its third attempt.
 const RESET: Duration = Duration::from_secs(4);
 
 /// All breaches of the rules until `end`, the earliest first.

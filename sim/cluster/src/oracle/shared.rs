@@ -1,4 +1,4 @@
-//! A failure that hosts share moves nothing: `docs/reference/placement-rules.md`, Shared failures.
+//! A failure that hosts share moves nothing: `docs/guides/placement.md`, Shared failures.
 //!
 //! The rule speaks of the runs of checks, which hosts make out of step. So this one reads when those have begun to fail and to
 //! pass on each host, besides the faults. And it reads whose kernel has the address, because no client gets an answer meanwhile.

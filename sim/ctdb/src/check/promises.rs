@@ -58,9 +58,13 @@ pub(crate) const PROMISES: &[Promise] = &[
         "docs/development/ctdb-protocol.md, Acquiring an address",
     ),
     ("databases-are-recovered", "databases", "docs/ctdb/reference.md, With `--recover-databases`"),
-    ("one-host-by-lease", "leases", "docs/reference/leases.md, Guarantees"),
-    ("majority-serves", "served-while-faults-last", "docs/reference/leases.md, Guarantees"),
-    ("leases-off-for-a-reason", "leases", "docs/reference/leases.md, Guarantees"),
+    ("one-host-by-lease", "leases", "docs/reference/guarantees.md, Failures and their results"),
+    (
+        "majority-serves",
+        "served-while-faults-last",
+        "docs/reference/guarantees.md, Failures and their results",
+    ),
+    ("leases-off-for-a-reason", "leases", "docs/reference/guarantees.md, Failures and their results"),
     ("takeip-follows-releaseip", "event-order", "docs/ctdb/reference.md, Events with leases"),
     ("takeip-waits-for-a-reason", "event-order", "docs/ctdb/reference.md, Events with leases"),
 ];

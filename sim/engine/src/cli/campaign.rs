@@ -337,7 +337,7 @@ impl Report<'_> {
         text += &section(paint, "totals", &facts(&[&totals, more].concat()));
         text += &match self.assumptions(result) {
             Some(assumptions) => assumptions.sections(paint, result.seeds),
-            None => section(paint, "split brain", &paragraph(self.exceptions(result).unwrap_or_default())),
+            None => section(paint, "split brain", &paragraph(&self.exceptions(result).unwrap_or_default())),
         };
         text += &format!("\ncampaign hash {}\n", result.hash);
         if self.file.protocols.len() > 1 {
@@ -373,8 +373,9 @@ impl Report<'_> {
     }
 
     /// When a protocol permits split brain.
-    fn exceptions(&self, result: &ProtocolResult) -> Option<&'static str> {
-        self.program.protocol(&result.protocol).ok()?.split_brain
+    fn exceptions(&self, result: &ProtocolResult) -> Option<String> {
+        let protocol = self.program.protocol(&result.protocol).ok()?;
+        protocol.split_brain.map(protocol.locate_pages)
     }
 
     /// The counts by assumption, if the protocol names any.

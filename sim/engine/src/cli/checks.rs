@@ -57,7 +57,7 @@ pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusa
     let mut all = Vec::new();
     for protocol in protocols {
         let promises: Vec<Promise> = protocol.promises.iter().chain(OF_EVERY_RUN).copied().collect();
-        all.push((protocol.name, (protocol.checks)()?, promises));
+        all.push((protocol, (protocol.checks)()?, promises));
     }
     let names: Vec<&str> = if asked == "list" { Vec::new() } else { asked.split(',').collect() };
     let checks = || all.iter().flat_map(|(_, checks, _)| checks);
@@ -78,10 +78,12 @@ pub(super) fn told(protocols: &[Protocol], asked: &str) -> Result<String, Refusa
             if asked == "list" || !named.is_empty() || names.contains(&check.name) {
                 rows.push((check.name, check.promise.to_owned()));
             }
-            rows.extend(named.iter().map(|(promise, _, place)| (*promise, format!("explained in {place}"))));
+            for (promise, _, place) in named {
+                rows.push((*promise, format!("explained in {}", (protocol.locate_pages)(place))));
+            }
         }
         if !rows.is_empty() {
-            text += &format!("{protocol}\n{}", facts(&rows));
+            text += &format!("{}\n{}", protocol.name, facts(&rows));
         }
     }
     Ok(text)

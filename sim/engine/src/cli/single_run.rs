@@ -141,7 +141,7 @@ fn verdict<K: Kit>(paint: Paint, outcome: &Outcome, explanation: &Explanation, v
     let rows = [
         ("at", outcome.failed_at.map(|at| at.to_string()).unwrap_or_default()),
         ("invariant", outcome.promise.to_owned()),
-        ("see", outcome.verdict.explained::<K>().unwrap_or_default().to_owned()),
+        ("see", outcome.verdict.explained::<K>().unwrap_or_default()),
     ];
     let rows: Vec<_> = rows.into_iter().filter(|(_, what)| !what.is_empty()).collect();
     format!("{}  {how}\n{}{}", paint.bad("FAILED"), indented(outcome.verdict.what(), 2), facts(&rows))

@@ -24,7 +24,7 @@ pub struct Report {
     /// When each expectation came true.
     kept_at: Vec<Moment>,
     /// Where the promise that broke is explained.
-    explained: Option<&'static str>,
+    explained: Option<String>,
     explanation: Explanation,
     circumstances: Circumstances,
     /// Whether the file has the header `protocol`.
@@ -121,7 +121,7 @@ impl std::fmt::Display for Report {
         if let Some(breaches) = self.explanation.evidence.breaches() {
             writeln!(f, "{breaches}")?;
         }
-        if let Some(place) = self.explained {
+        if let Some(place) = &self.explained {
             writeln!(f, "explained in {place}")?;
         }
         for (heading, lines) in self.circumstances.sections() {

@@ -1,4 +1,15 @@
 //! The work that one `rehearse --deep` may do, and which single faults it leaves out to keep to that.
+//!
+//! The budget is a number of simulated events, which three parts share:
+//!
+//! | part | share | if it does not fit |
+//! |---|---|---|
+//! | the table of single faults, and its advice | up to two fifths | the advice is dropped. Then each kind of fault is tried on fewer hosts, and the invariants are not checked |
+//! | pairs of faults | what is left, except for the remedies | pairs with a hidden first fault go first, and the report names the omitted ones |
+//! | remedies | at least an eighth of what the table leaves | the row says that not all changes were tried |
+//!
+//! Each kind of single fault is tried at least once, which can exceed the budget with very slow checks or hundreds of claims.
+//! The budget does not cover the timelines of `--html`. With `--at-most` and without `--deep`, the table is never shortened.
 
 use std::collections::{BTreeMap, BTreeSet};
 

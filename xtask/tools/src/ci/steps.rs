@@ -221,7 +221,7 @@ pub(super) const STEPS: &[Step] = &[
     Step { name: "slowreplay", work: Work::Replay, slow: true, ..COMPUTES },
     Step { name: "arm64", work: Work::Tool(".ci/arm64"), ..SLOW },
     Step { name: "workflows", work: Work::Tool("actionlint"), slow: true, ..COMPUTES },
-    Step { name: "site", work: Work::Tool(".ci/site"), tool: Some("mdbook"), slow: true, ..COMPUTES },
+    Step { name: "site", work: Work::Tool(".ci/site"), ..SLOW },
     Step { name: "packages", work: Work::Cargo(&["xtask", "package", "--try"]), ..SLOW },
     Step { name: "fuzz", work: Work::Cargo(&["xtask", "fuzz", "--seconds", "10"]), ..SLOW },
 ];

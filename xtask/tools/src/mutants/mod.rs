@@ -1,4 +1,4 @@
-//! `mutants`: measures the simulator on bugs that nobody chose. See `docs/development/mutants.md`.
+//! `mutants`: measures the simulator on bugs that nobody chose. See `docs/development/testing.md`.
 //!
 //! cargo-mutants generates the mutations. Its own runner would count any failing test, and measures no CPU time.
 

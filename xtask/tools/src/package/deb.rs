@@ -51,12 +51,14 @@ fn follow_policy(files: &Path, version: &str) -> io::Result<()> {
     fs::rename(&zsh, zsh.with_file_name("vendor-completions"))?;
     let (docs, licenses) = (files.join(DOCS), files.join(LICENSES));
     let copyright = fs::read_to_string(licenses.join("LICENSE-MIT"))?
-        + "\n\nor, at your choice, the Apache License, version 2.0: /usr/share/common-licenses/Apache-2.0\n";
+        + "\n\nor, at your choice, the Apache License, version 2.0: /usr/share/common-licenses/Apache-2.0\n\n\
+           The manual's scripts, styles and fonts come from mdBook (MPL-2.0) and the libraries that it bundles.\n\
+           They keep their own licenses.\n";
     write(&docs.join("copyright"), copyright, 0o644)?;
     licenses.parent().map_or(Ok(()), fs::remove_dir_all)?;
     let date = output(Command::new("date").arg("-R"))?;
     let changes = format!(
-        "standin ({version}) unstable; urgency=medium\n\n  * See CHANGELOG.md in this directory.\n\n -- {MAINTAINER}  {date}"
+        "standin ({version}) unstable; urgency=medium\n\n  * See CHANGELOG.html in this directory.\n\n -- {MAINTAINER}  {date}"
     );
     write(&docs.join("changelog"), changes, 0o644)?;
     tools::compress(&docs.join("changelog"))?;

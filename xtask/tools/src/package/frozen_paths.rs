@@ -6,12 +6,13 @@ use std::path::Path;
 use std::process::Command;
 
 use super::tools::output;
+use super::tree::DOCS;
 use crate::failure::at;
 
 const LIST: &str = "tests/frozen/surface/lists/package.paths.txt";
-/// Files that only people read need not be listed.
-const FOR_PEOPLE: [&str; 9] =
-    [".md", ".svg", ".png", ".scn", ".gz", "/book.toml", "/copyright", "/LICENSE-MIT", "/LICENSE-APACHE"];
+/// The endings of files that only people read.
+const FOR_PEOPLE: [&str; 8] =
+    [".html", ".svg", ".png", ".scn", ".gz", "/copyright", "/LICENSE-MIT", "/LICENSE-APACHE"];
 
 /// Compares the directories `etc` and `usr` in `files` with the list's paths for this format.
 pub(super) fn check(root: &Path, format: &str, files: &Path) -> io::Result<()> {
@@ -38,12 +39,19 @@ fn listed<'a>(list: &'a str, format: &str) -> Vec<&'a str> {
 }
 
 fn findings(listed: &[&str], found: &[&str]) -> Vec<String> {
-    let is_for_people = |path: &str| FOR_PEOPLE.iter().any(|ending| path.ends_with(ending));
     let gone = listed.iter().filter(|path| !found.contains(path));
     let new = found.iter().filter(|path| !listed.contains(path) && !is_for_people(path));
     gone.map(|path| format!("{path} is gone: keep a link or a copy there"))
         .chain(new.map(|path| format!("{path} is new: add it to the list")))
         .collect()
+}
+
+/// Files that only people read need not be listed.
+fn is_for_people(path: &str) -> bool {
+    // Outside of its directory `docs`, the manual has the site's scripts and the source files that it links to.
+    let in_manual = path.strip_prefix(&format!("/{DOCS}/"));
+    in_manual.is_some_and(|rest| !rest.starts_with("docs/"))
+        || FOR_PEOPLE.iter().any(|ending| path.ends_with(ending))
 }
 
 #[cfg(test)]
@@ -53,7 +61,7 @@ mod tests {
     #[test]
     fn a_moved_file_is_reported() {
         let listed = listed("# Comment\n/alerts.yml\n/here rpm deb\n/elsewhere rpm\n", "deb");
-        assert_eq!(findings(&listed, &["/alerts.yml", "/here", "/page.md"]), [""; 0]);
+        assert_eq!(findings(&listed, &["/alerts.yml", "/here", "/page.html"]), [""; 0]);
         assert_eq!(
             findings(&listed, &["/new/alerts.yml", "/here"]),
             [

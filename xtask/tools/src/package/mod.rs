@@ -6,6 +6,7 @@
 mod deb;
 mod frozen_paths;
 mod glibc;
+mod manual;
 mod programs;
 mod rpm;
 mod symbols;
@@ -26,7 +27,7 @@ use crate::failure::Failure;
 /// Options of `package`.
 #[derive(clap::Args)]
 pub struct Args {
-    /// Package debug builds: quick to build, slow to run, and linked against this host's glibc.
+    /// Package debug builds: quick to build, slow to run, linked against this host's glibc, and without the manual's pages.
     #[arg(long)]
     debug: bool,
     /// Leave out standin-sim, which saves nearly half the build's CPU time. `standin rehearse` and `standin replay` need it. The packages
@@ -93,13 +94,15 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             Err(error) => tools::warn_unless_ci(error, "leaving out the package that it makes")?,
         }
     }
+    // The gate packages debug builds, and must not wait for mdBook to compile.
+    let site = if args.debug { None } else { Some(manual::build_site(root)?) };
     let programs = programs::build(root, args).map_err(io::Error::other)?;
     let mut output = crate::target(root).join("package");
     if args.without_simulator {
         // The files have the same names, so that either package upgrades the other.
         output.push("without-simulator");
     }
-    let mut tree = Tree::fill(root, output, &programs, version, args)?;
+    let mut tree = Tree::fill(root, output, &programs, site.as_deref(), version, args)?;
     let mut packages = Vec::new();
     for format in &formats {
         let package = format(&tree)?;

@@ -8,7 +8,7 @@ use std::process::Command;
 use super::programs::Program;
 use super::target::{self, Target};
 use super::tools::{self, copy, empty_directory, output};
-use super::{Args, glibc};
+use super::{Args, glibc, manual};
 
 /// Files of `xtask/package`, where they go, and their mode.
 const TEXTS: [(&str, &str, u32); 11] = [
@@ -68,6 +68,7 @@ impl Tree {
         root: &Path,
         output: PathBuf,
         programs: &[Program],
+        site: Option<&Path>,
         version: &str,
         args: &Args,
     ) -> io::Result<Self> {
@@ -94,7 +95,10 @@ impl Tree {
         for (name, place) in SETTINGS.into_iter().chain([("firewalld.xml", FIREWALLD_SERVICE)]) {
             copy(&tree.sources.join(name), &tree.files.join(place), 0o644)?;
         }
-        tree.add_documents(root)?;
+        manual::install(root, site, &tree.files.join(DOCS))?;
+        for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
+            copy(&root.join(name), &tree.files.join(LICENSES).join(name), 0o644)?;
+        }
         tree.set_version(version)?;
         Ok(tree)
     }
@@ -150,34 +154,4 @@ impl Tree {
         }
         Ok(())
     }
-
-    /// Adds the manual, example scenarios, and the licenses.
-    fn add_documents(&self, root: &Path) -> io::Result<()> {
-        let docs = self.files.join(DOCS);
-        copy_directory(&root.join("docs"), &docs.join("docs"))?;
-        let scenarios = fs::read_to_string(self.sources.join("scenarios.txt"))?;
-        for name in scenarios.lines().filter(|line| !line.starts_with('#')) {
-            copy(&root.join(name), &docs.join(name), 0o644)?;
-        }
-        for name in ["README.md", "CHANGELOG.md", "SECURITY.md", "scenarios/README.md", "ansible/README.md"] {
-            copy(&root.join(name), &docs.join(name), 0o644)?;
-        }
-        for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
-            copy(&root.join(name), &self.files.join(LICENSES).join(name), 0o644)?;
-        }
-        Ok(())
-    }
-}
-
-fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let target = to.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            copy_directory(&entry.path(), &target)?;
-        } else {
-            copy(&entry.path(), &target, 0o644)?;
-        }
-    }
-    Ok(())
 }

@@ -16,6 +16,10 @@
 //! fails or is late. Otherwise each of the holder's calls would restart the failback delay.
 //!
 //! A probe counts towards `at-once`, and is killed to make room for any other call.
+//!
+//! The table's first row also applies to a node that has given an address up without an answer, and the second after a reload
+//! has changed a `claim`. In the third, the node starts its probe at once. If the holder goes on getting no answers, a standby
+//! probes at most every 5 s, and stays eligible while its probes are answered within 5 s.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;

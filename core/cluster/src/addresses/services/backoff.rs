@@ -4,6 +4,12 @@
 //! |---|---|---|
 //! | back-off | any failure | 30 s to 8 minutes, a reload, or a `move` to this node |
 //! | failed start | a failure before the service has been available for ten seconds | those ten seconds, or an operator's reload |
+//!
+//! The *retry* is when the node may start the service again if no healthy node is left: 2 s after a crash, and 2 to 32 s after
+//! a failed start, doubling with the back-off. A start that exceeds `start-timeout` or `start-within` may merely be slow, so
+//! that node waits for its whole back-off, and so do the other nodes that have a failed start.
+//!
+//! A failure during a pause or a shutdown is no failed start. Changing what a failed check tests also clears its failed start.
 
 use standin_base::failure::Failure;
 use standin_base::time::{Duration, Instant};

@@ -9,6 +9,14 @@
 //! | waits for its retry, or for its turn | `useless` | if no other node can serve at all, not even an impaired one |
 //!
 //! So failed nodes take turns, and none gets a failback. A leader needs only the lists.
+//!
+//! A node with a failed start is tried again after each back-off if a weighted or `serve-last` check is down on the other
+//! nodes. A `drain` that would need such a node is refused until its retry is due.
+//!
+//! If the holder's service crashes and the standby's fails at once, the holder starts it again within 3 s. After repeated
+//! failures, a repaired node can wait up to 32 s for its retry, and then for the holder's start to fail. A holder gets a second
+//! attempt before the address returns to a node with a failed start, because a first start can fail for lack of something that
+//! comes a moment later.
 
 use alloc::collections::BTreeSet;
 use alloc::format;

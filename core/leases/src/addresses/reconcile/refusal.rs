@@ -13,6 +13,9 @@
 //!
 //! `Reconciler` (`reconcile.rs`) keeps one `Refusal` for each such address until it is accepted, and polls it at its
 //! `next_deadline`. Recordings store the fields, which is why two of them use [`Instant::NEVER`] and not `None`.
+//!
+//! At first the host is useless for 1 s and impaired until 10 s have passed; at most, for 16 s and 160 s. Once it has added the
+//! address, the back-off ends for the rest of the address's group too.
 
 use standin_base::time::{Duration, Instant};
 

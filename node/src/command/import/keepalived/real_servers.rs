@@ -3,6 +3,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use standin_base::manual;
 use standin_core::time::Duration;
 
 use super::super::notes::{Kind, Notes, quoted};
@@ -59,7 +60,7 @@ pub(in super::super) fn adopt(hosts: &mut [Host], nodes: &[IpAddr], notes: &mut 
 }
 
 fn balancer(line: &Statement) -> Need {
-    let what = "it balances the load of `virtual_server` (see docs/guides/ipvs.md)".into();
+    let what = manual::installed("it balances the load of `virtual_server` (see docs/guides/ipvs.md)");
     Need { place: line.place, what, remedy: "use another load balancer" }
 }
 
@@ -112,7 +113,7 @@ fn report_own_servers(service: &Statement, nodes: &[IpAddr], notes: &mut Notes) 
     for server in service.all("real_server").filter(|_| is_direct).filter(is_node) {
         let what = "a node that is also a real server needs a local route instead of the address on `lo`, which Standin \
                     would remove: see docs/guides/ipvs.md";
-        notes.add(Kind::Missing, server.place, what);
+        notes.add(Kind::Missing, server.place, manual::installed(what));
     }
 }
 

@@ -5,6 +5,8 @@
 
 use std::net::IpAddr;
 
+use standin_base::manual;
+
 use super::super::notes::{Kind, Notes, Place};
 use crate::net::routes::halves;
 
@@ -20,8 +22,9 @@ pub(super) fn convert(route: String, place: Place, notes: &mut Notes) -> Vec<Str
         let any: IpAddr = if source.is_ipv4() { [0; 4].into() } else { [0; 16].into() };
         let what = format!(
             "unless the hosts' own default routes have a higher metric, this one cannot take their place: then write it \
-             twice, with {} instead of `default`, as docs/guides/addresses.md explains",
-            halves(any, 0).unwrap_or_default().join(" and ")
+             twice, with {} instead of `default`, as {} explains",
+            halves(any, 0).unwrap_or_default().join(" and "),
+            manual::installed("docs/guides/addresses.md")
         );
         notes.add(Kind::Missing, place, what);
         return vec![route];

@@ -16,7 +16,7 @@ pub(super) const ADDRESS: &[Spec] = &[
         .takes_list("an IP address or a range with its prefix length, or a list of them: \"192.0.2.10/24\", \"192.0.2.10-192.0.2.50/24\"")
         .required("\"192.0.2.10/24\"")
         .says(&[
-            "The floating address. It must not be one of the nodes' own addresses. A link-local IPv6 address may",
+            "The virtual IP. It must not be one of the nodes' own addresses. A link-local IPv6 address may",
             "have one section for each link; one node then serves it on all of them. A range includes both ends, and lies",
             "in one network. A range or a list has the same effect as a copy of the section for each address.",
         ])
@@ -127,9 +127,10 @@ pub(super) const ADDRESS: &[Spec] = &[
         .takes_unquoted("true or false")
         .unset("a lost route is reported, and so is a router that has stopped answering", "true")
         .says(&[
-            "What the holder reports about the way to clients in other networks; it never moves the address. The holder pings",
-            "its first router. With true it is a risk if the route or the answers are missing for 30 s, even if they have",
-            "never been there. With false nothing is watched or sent. See docs/guides/reachability.md.",
+            "The holder can ping its first router from the virtual IP, and report a risk if the replies or the route are missing",
+            "for 30 s. That never moves the address. With true it is a risk even if they have never been there. Not all routers",
+            "reply, so test that first: move the address to each host, and run `standin check --router` there.",
+            "With false nothing is watched or sent. See docs/guides/reachability.md.",
         ])
         .read(|value, parsed| value.yes_no().map(|yes| parsed.address().watch_router = Some(yes))),
     Spec::new("deprecated")

@@ -105,7 +105,7 @@ pub(super) const CLUSTER: &[Spec] = &[
             "What keeps a node's addresses off the network once it has lost its lease:",
             "  packets  the kernel drops their packets, even if all processes hang; where it cannot, choose kernel",
             "  guard    a separate process removes them; if that hangs too, split brain is possible",
-            "  kernel   the kernel also removes them; failover from a failed node takes 2.5 s longer",
+            "  kernel   the kernel also removes them; with the default `timing`, a failover takes 3.2 s instead of 0.43 s",
         ])
         .read(|value, parsed| {
             let fences = [Fence::Packets, Fence::Guard, Fence::Kernel].map(|fence| (fence.name(), fence));

@@ -55,7 +55,7 @@ pub(super) const COMMANDS: &[Spec] = &[
         .unset("nothing is run", "\"/usr/local/bin/node-lost\"")
         .says(&[
             "Run once on each surviving node when a majority has confirmed that another node's lease has ended; never",
-            "for a graceful stop, and never in a two-node cluster. That node's floating addresses are silent, but its",
+            "for a graceful stop, and never in a two-node cluster. That node's virtual IPs are silent, but its",
             "host may still run. STANDIN_LOST_NODE is its first address, STANDIN_LOST_NODE_ADDRESSES has all of them, and",
             "STANDIN_LOST_NODE_NAME is its name, or its address if it has none.",
         ])

@@ -2,6 +2,8 @@
 
 use clap_mangen::roff::{Inline, Roff, bold, roman};
 
+use standin_base::manual;
+
 use super::{Section, Spec, listed};
 use crate::config::PATH;
 
@@ -41,7 +43,7 @@ pub(crate) fn man_page() -> String {
     }
     page.control("SH", ["EXAMPLE"]).control("nf", []).text([roman(EXAMPLE)]).control("fi", []);
     page.control("SH", ["SEE ALSO"])
-        .text(inlines("`standin`(1), `standind`(1), /usr/share/doc/standin/docs/"));
+        .text(inlines(&format!("`standin`(1), `standind`(1), {}/index.html", manual::DIRECTORY)));
     page.render()
 }
 
@@ -58,8 +60,9 @@ fn describe(page: &mut Roff, option: &Spec) {
     page.control("IP", []).text(inlines(&option.type_and_default()));
 }
 
-/// A text in which what is between backticks is bold.
+/// A text in which what is between backticks is bold, and pages of the manual have their installed paths.
 fn inlines(text: &str) -> Vec<Inline> {
+    let text = manual::installed(text);
     let parts = text.split('`').enumerate().filter(|(_, part)| !part.is_empty());
     parts.map(|(place, part)| if place % 2 == 1 { bold(part) } else { roman(part) }).collect()
 }

@@ -1,7 +1,7 @@
 //! Generates the manual's list of options.
 
 use super::{Section, Spec, listed};
-use crate::reference_pages::compare;
+use crate::reference_pages::{compare, link_pages};
 
 #[test]
 fn the_options_are_current() {
@@ -12,7 +12,7 @@ fn the_options_are_current() {
         }
         text.extend(listed(section).map(|option| describe(section, option)));
     }
-    compare("docs/reference/configuration.md", "options", &text);
+    compare("docs/reference/configuration.md", "options", &link_pages(&text));
 }
 
 fn describe(section: Section, option: &Spec) -> String {

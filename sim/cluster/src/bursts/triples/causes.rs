@@ -28,7 +28,7 @@ struct Cause {
     applies: fn(&Outage<'_>) -> bool,
 }
 
-/// `docs/simulator/bursts.md` has the whole argument for each. Those that `exceptions.txt` lists as defects stay defects here.
+/// `docs/development/bursts.md` has the whole argument for each. Those that `exceptions.txt` lists as defects stay defects here.
 const CAUSES: [Cause; 10] = [
     Cause {
         exception: Exception {

@@ -22,7 +22,7 @@ const FENCE_CHECK: Duration = Duration::from_secs(1);
 /// How long two nodes of a pair take to notice that both serve.
 const REUNION: Duration = Duration::from_micros(333_334);
 
-/// An assumption of `docs/reference/leases.md`.
+/// An assumption of `docs/reference/guarantees.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Assumption {
     Pair,
