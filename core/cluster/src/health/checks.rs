@@ -394,7 +394,7 @@ mod tests {
         ] {
             let mut status = CheckStatus::default();
             results.chars().for_each(|result| {
-                count(&mut status, &config, (result == '-').then(|| Failure::private("failed")))
+                count(&mut status, &config, (result == '-').then(|| Failure::private("failed")));
             });
             assert_eq!(status.up, Some(up), "{results}");
         }

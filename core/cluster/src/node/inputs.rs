@@ -294,7 +294,7 @@ impl Node {
                     self.settings.reader(),
                     &mut self.transport,
                     &mut self.quorum,
-                ))
+                ));
             }
             (Purpose::StorePauseVersion, Done::Written(result)) => {
                 self.maintenance.pause_version_stored(cx, result);

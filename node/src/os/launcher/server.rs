@@ -210,7 +210,7 @@ impl Server {
                 match programs.iter().try_for_each(|one| self.check(one, true)) {
                     Ok(()) => drop(self.cleanups.insert(key, programs)),
                     Err(why) => {
-                        self.report(None, Some(&key), CommandEnd::NotStarted(Private::new(why)).into())
+                        self.report(None, Some(&key), CommandEnd::NotStarted(Private::new(why)).into());
                     }
                 }
             }
