@@ -4,11 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::json;
-use standin_cluster::{CheckStatus, Config, Problem, Request, Response, Status, Warning};
+use standin_cluster::{CheckStatus, Config, Problem, Request, Response, Status};
 
 use super::client::Client;
 use super::failure::{CONFIG, Failure, Outcome, well_if};
-use super::preflight::other_holders::{self, Owner};
+use super::preflight::other_holders::{self, Occupied, Owner};
 use super::read_timeout::read_config;
 use super::{drain, nodes, services, table};
 use crate::config::ClusterFile;
@@ -26,11 +26,13 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
         return Err(Failure::no_daemon("the daemon on this host does not use a standin.toml"));
     };
     let file = read_config(Path::new(path))?;
-    let address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);
+    let mut address_warnings = super::preflight::address_warnings(Path::new(path), &file, &before);
     if client.is_read_only() {
         return Err(Failure::no_daemon("permission denied: only root may reload, so use `sudo`"));
     }
-    let refusals = if force { Vec::new() } else { address_refusals(client, &file, &before)? };
+    let objections = if force { Objections::default() } else { find_objections(client, &file, &before)? };
+    let Objections { refusals, warnings } = objections;
+    address_warnings.extend(warnings);
     let (errors, needs_restart) = if refusals.is_empty() {
         let request = if force { Request::ForceReload } else { Request::Reload };
         let Response::Reloaded { errors, needs_restart } = client.request(&request, "not reloaded")? else {
@@ -107,26 +109,48 @@ pub(crate) fn reload(client: &mut Client, force: bool, as_json: bool) -> Outcome
     Ok(if errors.is_empty() { well_if(needs_restart.is_empty()) } else { CONFIG })
 }
 
-/// Why the file's new addresses must not be served. A drained host takes none, and so may prepare a switch-over.
-fn address_refusals(client: &mut Client, file: &ClusterFile, before: &Status) -> Outcome<Vec<String>> {
-    if drain::is_own_node_drained(before) {
-        return Ok(Vec::new());
-    }
-
-    // The machine that answers may be a node that was reloaded first, even during the search.
-    let mut occupied = super::preflight::occupied_new_addresses(file, before, all_have_same_file(before));
-    if !occupied.is_empty() && !all_have_same_file(&client.status()?) {
-        occupied.retain(|one| one.owner == Owner::Gateway);
-    }
-    Ok(other_holders::refusals(&occupied))
+/// What speaks against serving the file's new addresses.
+#[derive(Debug, Default)]
+struct Objections {
+    refusals: Vec<String>,
+    warnings: Vec<String>,
 }
 
-/// Whether all nodes are known to run with the file that this one runs with.
-fn all_have_same_file(status: &Status) -> bool {
-    let is_doubt =
-        |warning: &Warning| matches!(warning, Warning::ConfigDiffers { .. } | Warning::Disconnected { .. });
-    status.nodes.iter().all(|node| node.up && !node.problems.contains(&Problem::NoAnswer))
-        && !status.warnings.iter().any(is_doubt)
+/// Asks the network for the file's new addresses. A drained host takes none, and so may prepare a switch-over.
+fn find_objections(client: &mut Client, file: &ClusterFile, before: &Status) -> Outcome<Objections> {
+    if drain::is_own_node_drained(before) {
+        return Ok(Objections::default());
+    }
+
+    let occupied = super::preflight::occupied_new_addresses(file, before, true);
+    if occupied.is_empty() {
+        return Ok(Objections::default());
+    }
+    // Another node may have been reloaded during the search.
+    Ok(judge_owners(&occupied, &client.status()?))
+}
+
+/// The machine that answers for an address may be a node that was reloaded first.
+fn judge_owners(occupied: &[Occupied], status: &Status) -> Objections {
+    let has_silent_node = status
+        .nodes
+        .iter()
+        .any(|node| !node.witness && (!node.up || node.problems.contains(&Problem::NoAnswer)));
+
+    let mut refused = Vec::new();
+    let mut warnings = Vec::new();
+    for one in occupied {
+        match &one.owner {
+            Owner::Machine(_) if status.holder(one.address).is_some() => {}
+            Owner::Machine(mac) if has_silent_node => warnings.push(format!(
+                "another machine ({mac}) already answers for {}: unless that is a node that is out of contact, choose an \
+                 unused address",
+                one.address
+            )),
+            Owner::Machine(_) | Owner::Gateway => refused.push(one),
+        }
+    }
+    Objections { refusals: other_holders::refusals(refused), warnings }
 }
 
 /// The interfaces of this host that have lost an own address.
@@ -169,4 +193,37 @@ fn warning(CheckStatus { name, failure, for_addresses, serves_last, .. }: &Check
         "warning: check {name} fails on this host: {failure}. {effect}. If the check is wrong, correct it before you \
          reload other hosts."
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_cluster::{AddressStatus, NodeStatus};
+
+    use super::*;
+
+    #[test]
+    fn an_answer_is_refused_unless_it_may_be_that_of_a_node() {
+        let address = [192, 0, 2, 20].into();
+        // The numbers of refusals and warnings.
+        let judge = |owner: Owner, status: &Status| {
+            let Objections { refusals, warnings } = judge_owners(&[Occupied { address, owner }], status);
+            (refusals.len(), warnings.len())
+        };
+        let machine = || Owner::Machine("02:00:00:00:00:01".into());
+        let mut peer = NodeStatus::new(1, [10, 0, 0, 2].into());
+        peer.up = true;
+        let mut status = Status { nodes: vec![peer], ..Status::default() };
+        assert_eq!(judge(machine(), &status), (1, 0));
+
+        status.nodes[0].up = false;
+        assert_eq!(judge(machine(), &status), (0, 1));
+        assert_eq!(judge(Owner::Gateway, &status), (1, 0));
+
+        status.nodes[0].witness = true;
+        assert_eq!(judge(machine(), &status), (1, 0));
+
+        status.addresses.push(AddressStatus::new(address));
+        status.addresses[0].node = Some(2);
+        assert_eq!(judge(machine(), &status), (0, 0));
+    }
 }

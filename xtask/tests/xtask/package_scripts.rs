@@ -83,6 +83,12 @@ impl Host {
         assert_eq!(self.run("preinst", "upgrade", &[]), (true, String::new()));
     }
 
+    #[track_caller]
+    fn assert_warned(&self, words: &str) {
+        let (succeeds, said) = self.run("preinst", "upgrade", &[]);
+        assert!(succeeds && said.contains(&format!("warning: {words}")), "{said}");
+    }
+
     /// The steps after unpacking, which must always succeed. Returns their standard error.
     #[track_caller]
     fn finish(&self, step: &str) -> String {
@@ -262,7 +268,7 @@ fn a_process_that_was_found_only_in_a_container_is_refused() {
             host.put("run/standin/checks.json", &check_states(up)).run("preinst", "2", &[]);
         assert_eq!(
             (!succeeds, said.contains(NAMESPACE_STEP)),
-            (is_refused, is_refused),
+            (is_refused, !more.starts_with("any-namespace")),
             "{more} {up}: {said}"
         );
     }
@@ -294,10 +300,41 @@ fn a_process_check_is_found_in_each_spelling() {
         "[[check]]\nname = 'web'\ncommand = \"\"\"\necho \"\\\"\"\nprocess='nginx'\n\"\"\"",
         "[[check]]\nname = 'web'\ncommand = '''\necho 'a'\nprocess=nginx\n'''",
         "[[check]]\n'any-namespace' = true\nname = 'web'\nprocess = 'nginx'",
-        "[[check]]\nname = 'w.b'\nprocess = 'nginx'",
     ] {
         host.put("etc/standin/standin.d/a.toml", text).assert_accepted();
     }
+    host.put("etc/standin/standin.d/a.toml", &PROCESS_CHECK.replace("web", "w.b")).assert_warned("check w.b");
+}
+
+#[test]
+fn a_standby_that_has_never_run_the_process_gets_a_warning() {
+    let host = Host::new("namespace-standby");
+    host.put("etc/standin/standin.toml", &format!("{PROCESS_CHECK}only-on-holder = true"));
+    host.put("run/standin/checks.json", &check_states("null")).assert_warned("check web looks for `nginx`");
+    host.put("var/lib/standin/host-processes/nginx", "").assert_accepted();
+}
+
+#[test]
+fn a_process_that_runs_on_the_host_needs_no_mark() {
+    let host = Host::new("namespace-own");
+    let start = |id: &str, name: &str, network: &str| {
+        host.put(&format!("proc/{id}/comm"), &format!("{name}\n"));
+        symlink(network, host.place(&format!("proc/{id}/ns/net"))).unwrap();
+    };
+    host.remove("services/standin/running");
+    host.put("services/standin/enabled", "");
+    host.put(
+        "services/standin/check",
+        &WITH_KEY.replacen('{', r#"{"checks":[{"name":"web","up":true}],"#, 1),
+    );
+    host.put("etc/standin/standin.toml", &PROCESS_CHECK.replace("nginx", "a-rather-long-name"));
+
+    start("self", "sh", "net:[1]");
+    start("20", "a-rather-long-n", "net:[2]");
+    start("21", "another", "net:[1]");
+    host.assert_refused("check web finds");
+    start("22", "a-rather-long-n", "net:[1]");
+    host.assert_accepted();
 }
 
 #[test]
@@ -310,7 +347,7 @@ fn a_process_check_without_a_state_is_tried() {
     host.put("etc/standin/instances/db/standin.toml", PROCESS_CHECK);
     host.put("services/standin@db/check", &check(true)).assert_accepted();
     host.put("services/standin@db/enabled", "").assert_refused("standin@db: check web");
-    host.put("services/standin@db/check", &check(false)).assert_accepted();
+    host.put("services/standin@db/check", &check(false)).assert_warned("check web");
     // The daemon runs, but does not list the check.
     host.put("services/standin@db/running", "").put("run/standin@db/checks.json", "[]");
     host.put("services/standin@db/check", &check(true)).assert_refused("standin@db: check web");

@@ -542,8 +542,9 @@ problems! {
             why: MissingService,
         } => "clients get no service at {}: on node {node}, {why}",
             summarise(addresses.iter().copied()).unwrap_or_default();
-        /// This node serves nothing, because its file adds nodes to its stored node list, and it has heard none of the
-        /// others. Without beacons it cannot see whether they serve.
+        /// This node serves nothing, because it has heard none of the others. Either its file adds nodes to its stored node
+        /// list, and without beacons it cannot see whether they serve. Or its stored list may have been cut short, and would
+        /// make it a quorum by itself.
         ///
         /// Let the heartbeats of the other nodes reach this host.
         "awaits_contact" AwaitsContact => "this node serves nothing until it hears the others, because its file adds nodes to its \

@@ -1,6 +1,8 @@
 //! Follows the checks with `role = true`, such as that for a database's primary.
 //!
 //! It is a problem while one passes on several nodes for longer than a switchover takes: `every` + `timeout` + 5 s.
+//!
+//! A check whose `alarm` lets it be down on the standbys has switchovers too, but may pass on any number of nodes.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -38,7 +40,7 @@ struct Observed {
     valid_from: Instant,
     /// Each node's last state.
     results: SortedMap<IpAddr, bool>,
-    /// When it last went up or down on each node.
+    /// When it last went up or down on each node, in a way that a switchover explains.
     switched: SortedMap<IpAddr, Instant>,
     /// Since when it has passed on several nodes, and which those are once that has lasted too long.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -60,17 +62,26 @@ impl Observed {
 
     fn observe<'a>(&mut self, now: Instant, all: impl Iterator<Item = (IpAddr, &'a CheckStatus)>) {
         let mut passing = Vec::new();
+        let mut changed = Vec::new();
         for (node, status) in all {
             let Some(up) = status.up else { continue };
             if self.results.insert(node, up) == Some(!up) {
-                self.switched.insert(node, now);
+                changed.push(node);
             }
             if up && status.failures == 0 {
                 passing.push(node);
             }
         }
 
-        self.contested_since = self.contested_since.or(Some(now)).filter(|_| passing.len() > 1);
+        for node in changed {
+            // A check that passes on several other nodes is that of a service, unless the file calls it a role.
+            if self.config.role || passing.iter().filter(|other| **other != node).count() <= 1 {
+                self.switched.insert(node, now);
+            }
+        }
+
+        let is_contested = self.config.role && passing.len() > 1;
+        self.contested_since = is_contested.then_some(self.contested_since.unwrap_or(now));
         let has_lasted =
             self.contested_since.is_some_and(|since| now.since(since) > switchover_time(&self.config));
         passing.sort_unstable();
@@ -86,7 +97,7 @@ impl Roles {
                 Some(known) if (&known.config.probe, known.config.invert) != (&check.probe, check.invert) => {
                     Observed::new(check, now + check.timeout)
                 }
-                Some(known) if check.role => Observed { config: check.clone(), ..known },
+                Some(known) if check.may_be_down_on_standbys() => Observed { config: check.clone(), ..known },
                 Some(known) => Observed::new(check, known.valid_from),
                 None => Observed::new(check, now),
             };
@@ -97,8 +108,8 @@ impl Roles {
     pub(super) fn poll(&mut self, now: Instant, own: &Checks, settings: &Settings, peers: &Peers) -> Changed {
         let has_stalled = now.since(core::mem::replace(&mut self.polled, now)) >= STALL;
         let (me, mut changed) = (settings.endpoint.ip(), Changed::NOTHING);
-        for (name, one) in self.checks.iter_mut().filter(|(_, one)| one.config.role && now >= one.valid_from)
-        {
+        let followed = self.checks.iter_mut().filter(|(_, one)| one.config.may_be_down_on_standbys());
+        for (name, one) in followed.filter(|(_, one)| now >= one.valid_from) {
             let running = peers.iter().filter(|(_, peer)| peer.up && !peer.state.stopping);
             let known = running.filter_map(|(at, peer)| Some((at, peer, &peer.details.as_ref()?.0)));
             // In another file the name may stand for another probe.
@@ -137,7 +148,7 @@ impl Roles {
 
     /// Whether a node has just gained or lost a role. Its other checks, such as that for a replica, change with that.
     pub(crate) fn is_switching(&self, now: Instant, node: IpAddr) -> bool {
-        let mut roles = self.checks.values().filter(|one| one.config.role);
+        let mut roles = self.checks.values().filter(|one| one.config.may_be_down_on_standbys());
         roles.any(|one| {
             one.switched.get(&node).is_some_and(|at| now.since(*at) < switchover_time(&one.config))
         })

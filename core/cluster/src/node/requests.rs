@@ -402,7 +402,9 @@ impl Node {
         if forgets_all {
             self.router_watch.forget();
         }
-        self.changes.record(self.router_watch.reloaded(cx.now, &self.settings, &self.addresses, &self.peers));
+        let changed =
+            self.router_watch.reloaded(cx.now, &before, &self.settings, &self.addresses, &self.peers);
+        self.changes.record(changed);
     }
 
     /// Completes the active configuration.

@@ -51,6 +51,12 @@ impl Answers {
         }
     }
 
+    /// Forgets the answers for all addresses but those to `keep`.
+    pub(super) fn retain(&mut self, keep: impl Fn(IpAddr) -> bool) {
+        self.here.retain(|address, _| keep(*address));
+        self.elsewhere.retain(|address, _| keep(*address));
+    }
+
     /// Whether a router has answered only another holder. It may ignore this host altogether, and still forward.
     pub(super) fn are_hearsay(&self, address: IpAddr) -> bool {
         self.elsewhere.get(&address).is_some_and(|router| !self.are_expected(address, Some(*router)))

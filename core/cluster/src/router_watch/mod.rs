@@ -16,8 +16,9 @@
 //! - The answer of the router that has answered the previous holder. That router must first answer this host's own address on the
 //!   link, if there is one.
 //!
-//! The host remembers these after it has released the address, until a restart or `standin reload`. A ping that cannot be sent is
-//! no miss, and gets a note only with `true`.
+//! The host remembers these after it has released the address, until a restart or `standin reload`. Any reload that changes an
+//! address's interfaces, routes or rules ends the memory of its answers. A ping that cannot be sent is no miss, and gets a note only
+//! with `true`.
 //!
 //! Routers limit their answers. So only [`PINGS_MAX`] addresses ping: the lowest with `true`, then the lowest without the option.
 //! Unanswered addresses go first, and a silence is no miss if the router has answered an earlier ping of that round. Of the other
@@ -40,6 +41,7 @@ use standin_base::time::{Duration, Instant};
 use self::answers::Answers;
 use self::reports::Report;
 use crate::addresses::Addresses;
+use crate::api::config::{AddressConfig, Config};
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::api::router_types::{RouteFinding, RouteQuery, RouterState};
@@ -50,6 +52,9 @@ use crate::transport::peers::Peers;
 
 /// Never shorten this: a Linux router without a route stops answering pings that come every second.
 const EVERY: Duration = Duration::from_millis(2_500);
+/// While an answer is missing, each round is delayed by fewer than [`DELAY_STEPS`] of these.
+const DELAY_STEP: Duration = Duration::from_millis(100);
+const DELAY_STEPS: usize = 7;
 /// So many misses in a row are a risk.
 const MISSES: u32 = 12;
 /// With the option unset, a route is expected once it has lasted this long, and so are answers by any route.
@@ -105,7 +110,7 @@ struct Watched {
     finding: Option<RouteFinding>,
     /// Since when there has been a route by the address's own link, or to a router that answers.
     route_since: Option<Instant>,
-    /// The router that has answered last, and when it first did.
+    /// The router that has answered last, and since when it has done so without a silence.
     #[cfg_attr(feature = "serde", serde(default))]
     answered_since: Option<(Option<IpAddr>, Instant)>,
     /// Its ping came after one that the same router has answered, so a rate limit would explain a silence.
@@ -216,6 +221,26 @@ fn mode_of(settings: &Settings, address: IpAddr) -> Option<Mode> {
     Some(mode)
 }
 
+/// Whether replies from an address take the same way under both configurations.
+fn has_same_routing(old: &AddressConfig, new: &AddressConfig) -> bool {
+    old.interfaces == new.interfaces
+        && old.routes == new.routes
+        && old.rules == new.rules
+        && old.links == new.links
+}
+
+/// Moves a holder's rounds out of phase with those of others, which may use up a router's limit for all senders.
+///
+/// The delays form a cycle, so that their sum is bounded and the report still comes within 40 s.
+fn delay(node: IpAddr, round: usize) -> Duration {
+    let last_octet = match node {
+        IpAddr::V4(node) => node.octets()[3],
+        IpAddr::V6(node) => node.octets()[15],
+    };
+    let steps = round.wrapping_add(usize::from(last_octet)) % DELAY_STEPS;
+    DELAY_STEP.times(steps as u64)
+}
+
 impl RouterWatch {
     /// Follows the addresses that come and go, and begins a round if one is due.
     pub(crate) fn poll(
@@ -234,7 +259,7 @@ impl RouterWatch {
                 let place = addresses.local().place(address).filter(|_| addresses.serves(address))?;
                 Some(place.interface.clone())
             };
-            self.begin_round(cx, interface_of);
+            self.begin_round(cx, settings.endpoint.ip(), interface_of);
         }
         changed
     }
@@ -243,10 +268,12 @@ impl RouterWatch {
     pub(crate) fn reloaded(
         &mut self,
         now: Instant,
+        before: &Config,
         settings: &Settings,
         addresses: &Addresses,
         peers: &Peers,
     ) -> Changed {
+        self.forget_outdated(before, settings);
         for (at, _) in peers.iter().filter(|(_, peer)| peer.up) {
             self.details_received(at, settings, peers);
         }
@@ -265,6 +292,25 @@ impl RouterWatch {
         (self.routed, self.answers) = Default::default();
         for one in self.served.values_mut().filter(|one| one.mode == Mode::Losses) {
             (one.route_since, one.answered_since, one.misses) = (None, None, None);
+        }
+    }
+
+    /// Forgets the addresses that a reload has removed, and the answers for those that it has routed differently.
+    fn forget_outdated(&mut self, before: &Config, settings: &Settings) {
+        let mut rerouted = BTreeSet::new();
+        for old in &before.addresses {
+            let new = settings.address_of(settings.endpoint.ip(), old.address);
+            if new.is_some_and(|new| !has_same_routing(old, new)) {
+                rerouted.insert(old.address);
+            }
+        }
+
+        self.routed.retain(|address| mode_of(settings, *address).is_some());
+        self.answers.retain(|address| mode_of(settings, address).is_some() && !rerouted.contains(&address));
+        for address in &rerouted {
+            if let Some(watched) = self.served.get_mut(address) {
+                watched.answered_since = None;
+            }
         }
     }
 
@@ -287,8 +333,18 @@ impl RouterWatch {
     }
 
     /// `interface_of` has none for an address that is not served yet, or no longer.
-    fn begin_round(&mut self, cx: &mut Context<'_>, interface_of: impl Fn(IpAddr) -> Option<String>) {
-        (self.due, self.rounds) = (Some(cx.now + EVERY), self.rounds.wrapping_add(1));
+    fn begin_round(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: IpAddr,
+        interface_of: impl Fn(IpAddr) -> Option<String>,
+    ) {
+        self.rounds = self.rounds.wrapping_add(1);
+        let lacks_answer =
+            self.served.iter().any(|(address, watched)| watched.lacks_answer(*address, &self.answers));
+        let period = if lacks_answer { EVERY + delay(node, self.rounds) } else { EVERY };
+        self.due = Some(cx.now + period);
+
         // An address whose claim is unverified gets no lookup, so its last miss must not go on counting.
         for (_, one) in self
             .served
@@ -345,6 +401,7 @@ impl RouterWatch {
                         answering.insert(router);
                     }
                     RouteFinding::Silent(router) | RouteFinding::SilentElsewhere(router) => {
+                        one.answered_since = None;
                         one.may_be_limited = answering.contains(&router);
                         if self.comparing.contains(&address) {
                             self.answers.confirm(address, router);

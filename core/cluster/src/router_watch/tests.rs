@@ -2,7 +2,6 @@ use proptest::prelude::*;
 use standin_base::machine::Effect;
 
 use super::*;
-use crate::api::config::AddressConfig;
 use crate::testing::{Harness, second, startup};
 
 /// A holder whose rounds are three seconds apart.
@@ -37,6 +36,20 @@ impl Holder {
         let _ = self.watch.follow(second(self.seconds), &self.settings, (0..count).map(address));
     }
 
+    /// A reload by `standin apply`.
+    fn apply(&mut self, edit: impl FnOnce(&mut Vec<AddressConfig>)) {
+        let mut config = self.settings.config.clone();
+        edit(&mut config.addresses);
+        let before = self.settings.replace(config);
+        self.watch.forget_outdated(&before, &self.settings);
+        self.hold(self.settings.config.addresses.len());
+    }
+
+    /// The time from the start of the last round to the next.
+    fn period(&self) -> Duration {
+        self.watch.due.unwrap().since(second(self.seconds))
+    }
+
     /// Returns the queries of the last round.
     fn rounds(&mut self, count: u32, finding: RouteFinding) -> Vec<RouteQuery> {
         self.rounds_of(count, |_, _| finding)
@@ -51,7 +64,8 @@ impl Holder {
         let mut last = Vec::new();
         for _ in 0..count {
             self.seconds += 3;
-            self.watch.begin_round(&mut self.harness.at(self.seconds), |_| Some("eth0".into()));
+            let node = self.settings.endpoint.ip();
+            self.watch.begin_round(&mut self.harness.at(self.seconds), node, |_| Some("eth0".into()));
             if let Some(Effect::Start { what: Job::WatchRouters(queries), .. }) = self.harness.effects().pop()
             {
                 let findings = Vec::from_iter(queries.iter().enumerate().map(|(at, query)| find(at, query)));
@@ -118,6 +132,75 @@ fn unset_another_route_must_be_answered_only_after_lasting_answers() {
             holder.rounds(answers, RouteFinding::Answered(ROUTER));
             assert_eq!(holder.after(12, finding), state);
         }
+    }
+}
+
+#[test]
+fn unset_answers_with_a_silence_between_them_have_not_lasted() {
+    let mut holder = Holder::new(1, None);
+    holder.rounds(1, RouteFinding::Answered(ROUTER));
+    holder.rounds(10, RouteFinding::Silent(ROUTER));
+    holder.rounds(1, RouteFinding::Answered(ROUTER));
+
+    assert_eq!(holder.after(12, RouteFinding::Silent(OTHER_ROUTER)), RouterState::RouteWatched);
+}
+
+#[test]
+fn unset_an_apply_forgets_only_the_answers_for_rerouted_addresses() {
+    let mut holder = Holder::new(3, None);
+    holder.rounds(11, RouteFinding::Answered(ROUTER));
+    holder.apply(|addresses| {
+        addresses[0].routes.push("default via 10.1.255.2".into());
+        addresses[1].interfaces.push("eth1".into());
+    });
+    holder.rounds(1, RouteFinding::Answered(ROUTER));
+    holder.rounds(12, RouteFinding::Silent(OTHER_ROUTER));
+
+    assert_eq!(
+        [0, 1, 2].map(|at| holder.state(at)),
+        [RouterState::RouteWatched, RouterState::RouteWatched, RouterState::RouterSilent].map(Some)
+    );
+}
+
+#[test]
+fn unset_nothing_is_expected_of_an_address_that_was_removed_and_added() {
+    for (finding, state) in [
+        (RouteFinding::NoRoute, RouterState::NeverRouted),
+        (RouteFinding::Silent(ROUTER), RouterState::RouteWatched),
+    ] {
+        let mut holder = Holder::new(1, None);
+        holder.rounds(11, RouteFinding::Answered(ROUTER));
+        holder.apply(Vec::clear);
+        holder.apply(|addresses| addresses.push(AddressConfig::new(address(0), 16, Vec::new())));
+
+        assert_eq!(holder.after(12, finding), state);
+    }
+}
+
+#[test]
+fn only_a_missing_answer_shifts_the_rounds() {
+    let mut holder = Holder::new(1, None);
+    let mut periods = |finding| {
+        let mut all = BTreeSet::new();
+        for _ in 0..=DELAY_STEPS {
+            holder.rounds(1, finding);
+            all.insert(holder.period());
+        }
+        all
+    };
+
+    assert_eq!(periods(RouteFinding::Answered(ROUTER)), BTreeSet::from([EVERY]));
+    assert_eq!(periods(RouteFinding::Silent(ROUTER)).len(), DELAY_STEPS);
+}
+
+#[test]
+fn shifted_rounds_still_report_within_forty_seconds() {
+    // One more round than the misses, since a rate limit may explain the first silence.
+    let rounds = usize::try_from(MISSES).unwrap() + 1;
+    let longest_round = Duration::from_secs(2);
+    for node in (0..DELAY_STEPS).map(address) {
+        let total = (0..rounds).fold(longest_round, |sum, round| sum + EVERY + delay(node, round));
+        assert!(total < Duration::from_secs(40), "{total}");
     }
 }
 

@@ -38,6 +38,7 @@ impl HostReturn {
         let is_silent = !is_cut_off && matches!(why, Why::TimedOut | Why::Unreachable);
         match self {
             Self::Stayed if is_silent => Self::SilentSince(now),
+            Self::SilentSince(_) if is_cut_off => Self::Stayed,
             Self::SilentSince(since) if is_silent && now.since(since) >= AWAY_AFTER => Self::Away,
             Self::BackSince(_) if is_silent => Self::Away,
             // Another silence does not repair a daemon that has not started.
@@ -55,5 +56,21 @@ impl HostReturn {
 
     pub(super) const fn lacks_daemon(self) -> bool {
         matches!(self, Self::BackWithoutDaemon)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::second;
+
+    #[test]
+    fn a_silence_begins_anew_after_this_node_was_cut_off() {
+        let mut host = HostReturn::Stayed;
+        for (at, is_cut_off) in [(0, false), (1, true), (10, false)] {
+            host = host.after_failed_dial(second(at), Why::TimedOut, is_cut_off);
+        }
+
+        assert_eq!(host, HostReturn::SilentSince(second(10)));
     }
 }

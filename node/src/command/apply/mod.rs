@@ -64,6 +64,8 @@ use crate::runtime::cluster_key::key_file;
 
 /// How long the cluster may take to become healthy before its verdict is shown.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same while an address has another holder. The daemons report one for up to ten seconds after it has gone.
+const DUPLICATE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Check, copy and load the configuration on all hosts, over ssh
 #[derive(Debug, clap::Args)]
@@ -360,7 +362,7 @@ fn print_verdict(goal: &Goal, hosts: &mut Hosts) -> Option<Level> {
     {
         let level = status.level();
         let is_settled = matches!(level, Level::Healthy | Level::Maintenance);
-        if is_settled || start.elapsed() >= SETTLE_TIMEOUT {
+        if is_settled || start.elapsed() >= settle_timeout(&status) {
             super::status::print_verdict(&status);
             if !is_settled {
                 table::say(format!("{} shows more.", instance::command("status")));
@@ -370,6 +372,10 @@ fn print_verdict(goal: &Goal, hosts: &mut Hosts) -> Option<Level> {
         sleep(Duration::from_millis(100));
     }
     None
+}
+
+fn settle_timeout(status: &Status) -> Duration {
+    if status.duplicates().next().is_some() { DUPLICATE_TIMEOUT } else { SETTLE_TIMEOUT }
 }
 
 /// What remains for the operator to do.
@@ -386,5 +392,25 @@ fn print_left_out(goal: &Goal, plan: &Plan, hosts: &Hosts) {
             (Some(_), _) => continue,
         };
         table::item(format_args!("Note: {} {advice}.", hosts.name(*node)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use standin_cluster::{NodeStatus, Warning};
+
+    use super::*;
+
+    #[test]
+    fn the_verdict_waits_longer_for_a_duplicate() {
+        let mut status = Status::default();
+        assert_eq!(settle_timeout(&status), SETTLE_TIMEOUT);
+
+        status.warnings.push(Warning::OtherHolder {
+            address: [192, 0, 2, 10].into(),
+            mac: "02:00:00:00:00:01".into(),
+            node: NodeStatus::new(0, [10, 0, 0, 1].into()).name(),
+        });
+        assert_eq!(settle_timeout(&status), DUPLICATE_TIMEOUT);
     }
 }

@@ -82,14 +82,14 @@ pub(super) fn check(
     let mut reports = BTreeMap::new();
     let mut warnings = Warnings::new();
     let mut occupied = Vec::new();
-    let mut older = Vec::new();
+    let mut older = BTreeMap::new();
     for (node, changed) in asked {
         let name = hosts.name(node);
         let failed = |why| Failure::refused(format!("{name}: {why}"));
         let found: Findings = match hosts.session(node).receive().map_err(failed)? {
             Ok(found) => found,
-            Err(_) if is_too_old(goal, &hosts.survey, node) => {
-                older.push(node);
+            Err(why) if is_too_old(goal, &hosts.survey, node) => {
+                older.insert(node, why);
                 continue;
             }
             Err(why) => return Err(failed(why)),
@@ -104,11 +104,8 @@ pub(super) fn check(
         restarts.extend(found.restarts.clone());
         reports.insert(node, Report { findings: found, changed });
     }
-    if !older.is_empty() {
-        return Err(Failure::refused(format!(
-            "the release on {} is older than this host's, and does not accept the configuration: upgrade it first",
-            hosts.names(&older)
-        )));
+    if let Some((node, reply)) = older.first_key_value() {
+        return Err(Failure::refused(upgrade_first(&hosts.names(older.keys()), &hosts.name(*node), reply)));
     }
     errors.extend(restarts.iter().map(|change| {
         format!(
@@ -120,6 +117,16 @@ pub(super) fn check(
         return Err(Failure::config(errors.join("\n")));
     }
     Ok(Checked { forecast: Forecast::new(&config, &hosts.survey, &reports), warnings, occupied })
+}
+
+/// The refusal for the `older` hosts, with the first error of one of them: the cause may also be another, such as a full disk.
+/// A host's `reply` has a line for each error.
+fn upgrade_first(older: &str, example: &str, reply: &str) -> String {
+    let first_error = reply.lines().next().unwrap_or_default();
+    format!(
+        "the release on {older} is older than this host's, and does not accept the configuration: upgrade it first, \
+         unless this error has another cause\n{example}: {first_error}"
+    )
 }
 
 /// Whether a host's release explains why it has refused to check files that this host can parse. A host also refuses a
@@ -382,5 +389,19 @@ pub(super) fn describe(step: &Step, hosts: &Hosts) -> String {
         Step::Stop(node) => format!("{}: stop and disable the daemon", hosts.name(*node)),
         Step::AwaitNodes(_) => "wait until the cluster has its new nodes".into(),
         Step::AwaitKey(_) => "wait until all nodes use the new key".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_to_upgrade_has_one_error_of_one_host() {
+        let text = upgrade_first("b and c", "b", "No space left on device\nanother error");
+        assert!(
+            text.contains("upgrade it first") && text.ends_with("\nb: No space left on device"),
+            "{text}"
+        );
     }
 }

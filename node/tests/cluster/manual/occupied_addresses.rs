@@ -70,6 +70,11 @@ fn a_reload_tells_a_stranger_from_a_node_that_was_reloaded_first() {
     reader.on(0, &add_unused);
     shows(|| reader.on(0, "ip -o address"), "192.0.2.30/");
     reader.on(1, &add_unused);
+
+    // A drained host asks nobody, so its reload proves nothing.
+    let add_taken = format!("{}; standin reload", adding("192.0.2.20"));
+    reader.on(1, &format!("standin drain; {add_taken}"));
+    is_refused(&reader, &add_taken, "another machine");
 }
 
 #[test]

@@ -9,7 +9,7 @@
 //! | remedies | at least an eighth of what the table leaves | the row says that not all changes were tried |
 //!
 //! Each kind of single fault is tried at least once, which can exceed the budget with very slow checks or hundreds of claims.
-//! The budget does not cover the timelines of `--html`. With `--at-most` and without `--deep`, the table is never shortened.
+//! The budget does not cover the timelines of `--html`. With `--at-most`, the table is never shortened.
 
 use std::collections::{BTreeMap, BTreeSet};
 

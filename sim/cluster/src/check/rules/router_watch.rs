@@ -1,6 +1,6 @@
 //! `watch-router` reports what the client behind the gateway suffers, and nothing else.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use standin_base::address_options::is_link_local;
@@ -22,6 +22,8 @@ const REPORTED_WITHIN: Duration = Duration::from_secs(40);
 /// A risk needs an outage that began at least this long ago, and ends this long after it. Clocks may be 5 % off.
 const NOT_BEFORE: Duration = Duration::from_secs(25);
 const ENDS_WITHIN: Duration = Duration::from_secs(8);
+/// An answer this shortly before a reload may belong to a round that ends after it.
+const ROUND_TAKES: Duration = Duration::from_secs(2);
 /// So many addresses of a file are judged.
 const FOLLOWED: usize = 4;
 /// So many addresses of a host send pings.
@@ -52,8 +54,8 @@ struct Tenure {
 #[derive(Default)]
 pub(super) struct RouterWatch {
     tenures: BTreeMap<(HostId, IpAddr), Tenure>,
-    /// The gateway has answered the host's probes while that held the address.
-    heard: BTreeSet<(HostId, IpAddr)>,
+    /// When the gateway last answered the host's probes while that held the address. A reload or restart voids that.
+    heard: BTreeMap<(HostId, IpAddr), Moment>,
     /// When the host last heard a holder of the address that has had lasting answers.
     told: BTreeMap<(HostId, IpAddr), Moment>,
     ticks: u64,
@@ -141,13 +143,20 @@ impl Rule for RouterWatch {
     const PROMISE: &'static str =
         "A holder reports that clients behind the gateway are down, as `watch-router` says.";
 
-    fn notice(&mut self, _: &Observer, _: &World<impl Simulated>, host: HostId, notice: &Notice) -> Verdict {
+    fn notice(
+        &mut self,
+        _: &Observer,
+        world: &World<impl Simulated>,
+        host: HostId,
+        notice: &Notice,
+    ) -> Verdict {
         // An address can leave and return between two ticks, or stay in the kernel behind the fence.
         if let Notice::Acquired { address, .. } = notice {
             self.tenures.remove(&(host, *address));
         } else if matches!(notice, Notice::Reloaded { .. }) {
             self.tenures.retain(|(holder, _), _| *holder != host);
             self.told.retain(|(listener, _), _| *listener != host);
+            self.heard.retain(|(holder, _), at| *holder != host || world.now().since(*at) < ROUND_TAKES);
         }
         Ok(())
     }
@@ -158,7 +167,7 @@ impl Rule for RouterWatch {
         for host in world.members().filter(|host| reaches_gateway(&seen.layout, world, *host)) {
             let followed = seen.hosts.get(host).file.addresses.iter().take(FOLLOWED).map(|one| one.address);
             let held = followed.filter(|address| world.host(host).kernel.holds(*address));
-            self.heard.extend(held.map(|address| (host, address)));
+            self.heard.extend(held.map(|address| ((host, address), now)));
         }
         for host in seen.hosts.steady(now).iter() {
             let (it, mut cached) = (seen.hosts.get(host), None);
@@ -178,7 +187,8 @@ impl Rule for RouterWatch {
                     };
                     Tenure::new(now, self.told.get(&(host, one.address)).is_some_and(is_fresh))
                 });
-                tenure.observe(seen, world, host, one, self.heard.contains(&(host, one.address)));
+                let was_heard = self.heard.get(&(host, one.address)).is_some_and(|at| *at >= it.started);
+                tenure.observe(seen, world, host, one, was_heard);
                 if tenure.had_lasting_answers
                     && tenure.is_answered_for(now, REPORTED_WITHIN)
                     && one.watch_router != Some(false)

@@ -23,6 +23,8 @@ pub(super) const PROOFS: &[Proof] = &[
     ("routed-outage-is-reported", || watch_differs("none", Some(false), "default-route-del all")),
     ("routed-outage-is-reported", || watch_differs("none", Some(false), "gateway-stale all")),
     ("router-risk-is-true", || watch_differs("false", Some(true), "gateway-ignore all")),
+    ("router-risk-is-true", router_that_never_answered_is_reported),
+    ("router-risk-is-true", answers_survive_a_reload),
     ("failing-check-is-reported", check_hook_is_not_run),
 ];
 
@@ -51,6 +53,37 @@ fn watch_differs(option: &str, used: Option<bool>, fault: &str) -> Option<&'stat
         });
     }
     cluster.act(fault);
+    cluster.broken_within(45)
+}
+
+/// The option is unset, and the gateway has ignored all hosts for five seconds.
+fn ignored_cluster() -> CalmCluster {
+    let mut cluster = CalmCluster::new(&[("watch-router", "none")]);
+    cluster.act("gateway-ignore all");
+    assert_eq!(cluster.broken_within(5), None);
+    cluster
+}
+
+/// The gateway has not answered since the last reload, and the daemons act as with `true`.
+fn router_that_never_answered_is_reported() -> Option<&'static str> {
+    let mut cluster = ignored_cluster();
+    cluster.act("reload all");
+    assert_eq!(cluster.broken_within(1), None);
+
+    for host in (0..3).map(HostId) {
+        cluster.configure_secretly(host, |config| {
+            for address in &mut config.addresses {
+                address.watch_router = Some(true);
+            }
+        });
+    }
+    cluster.broken_within(45)
+}
+
+fn answers_survive_a_reload() -> Option<&'static str> {
+    let mut cluster = ignored_cluster();
+    let file = host::active_config(&cluster.0.world, HostId(0)).file.clone();
+    cluster.forge(HostId(0), Notice::Reloaded { file });
     cluster.broken_within(45)
 }
 
