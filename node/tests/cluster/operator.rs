@@ -83,7 +83,7 @@ fn an_operator_is_told_what_is_out_while_it_is_and_why() {
     let logs = || ALL.map(|node| log(&bed, node)).concat();
     assert!(!logs().contains("ANOTHER HOST"), "{}", logs());
     bed.address_add(device, *address).unwrap();
-    is_told(&bed, &format!("answers for {address}"), 1);
+    is_told(&bed, &format!("answers for {address}"), 2);
     bed.address_delete(device, *address).unwrap();
     bed.drop_udp(true).unwrap();
     is_told(&bed, "open UDP port 4379", 1);
@@ -152,7 +152,7 @@ fn a_stateful_firewall_is_a_problem_and_a_missing_standby_is_a_risk() {
     all_is_well(&bed);
     assert_eq!(standin(&bed, "status --nagios").1, 1);
     shows(|| standin(&bed, "status").0, "if check web should pass on one node only");
-    assert!(shell(&bed, 1, &format!("{STANDIN} check")).contains("`role"));
+    assert!(shell(&bed, 1, &format!("{STANDIN} check /etc/ctdb/standin.toml")).contains("`role"));
     shows(|| standin(&bed, "status").0, &format!("Last move of {address}: "));
     assert!(shell(&bed, 2, &format!("{STANDIN} drain")).starts_with("Node 2 "));
     assert!(shell(&bed, 2, &format!("{STANDIN} undrain")).starts_with("Node 2 "));

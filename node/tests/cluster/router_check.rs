@@ -36,6 +36,8 @@ fn site(name: &str, count: usize, addresses: &[&str]) -> Option<Testbed> {
             _ => "eth1",
         };
         file += &format!("[[address]]\naddress = '{address}'\ninterface = '{interface}'\n{}", prefer(0));
+        // Tests count the command's pings, so the daemon sends none.
+        file += "watch-router = false\n";
     }
     write(&bed, &file);
     bed.start_all().unwrap();
