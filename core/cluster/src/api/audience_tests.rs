@@ -7,10 +7,17 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr};
 
-use crate::{
-    Audience, Cause, Ending, Failure, LinkProblem, MissingService, NodeName, Private, Problem, Reader, Risk,
-    ServiceFault, Warning,
-};
+use standin_base::failure::{Ending, Failure};
+use standin_base::private::Private;
+use standin_base::reader::{Audience, Reader};
+use standin_leases::addresses::link_problem::LinkProblem;
+use standin_leases::addresses::service_fault::ServiceFault;
+
+use super::cause::Cause;
+use super::problems::{Problem, Warning};
+use super::risks::Risk;
+use super::service_types::MissingService;
+use super::status::NodeName;
 
 const SECRET: &str = "hunter2";
 const PAGE: Reader<'static> = Reader { audience: Audience::Page, instance: None };

@@ -129,8 +129,10 @@ const fn follows_from_maintenance(risk: &Risk) -> bool {
 mod tests {
     use alloc::vec;
 
+    use standin_base::private::Private;
+
     use super::*;
-    use crate::{AddressStatus, Private};
+    use crate::api::status::AddressStatus;
 
     /// A healthy pair whose node 0 serves.
     fn pair() -> Status {

@@ -12,16 +12,21 @@ use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 
 use standin_base::bytes::DecodeError;
+use standin_base::failure::Failure;
 use standin_base::host::FileError;
 use standin_base::kinds::{notices, words};
 use standin_base::machine::{Level, Noticed as _, Why};
+use standin_base::private::Private;
+use standin_base::reader::Reader;
 use standin_base::time::Duration;
+use standin_leases::addresses::link_problem::LinkProblem;
 use standin_leases::lists::digest;
 
+use super::cause::{Cause, MoveLine};
 use super::config::Fence;
+use super::host_name::HostName;
 use super::node_flags::{FlagsCause, NodeFlags};
 use super::status::{rounded_up, summarise};
-use crate::{Cause, Failure, HostName, LinkProblem, MoveLine, Private, Reader};
 
 /// Finds the name of the node that has an address.
 type Names<'a> = &'a dyn Fn(IpAddr) -> Option<HostName>;

@@ -13,11 +13,16 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::kinds::problems;
+use standin_base::private::Private;
+use standin_base::reader::{Audience, Reader};
 use standin_base::time::Duration;
+use standin_leases::addresses::link_problem::LinkProblem;
+use standin_leases::addresses::service_fault::ServiceFault;
 
+use super::service_types::MissingService;
 use super::status::{NodeName, rounded_up, summarise};
-use crate::{Audience, Failure, LinkProblem, MissingService, Private, Reader, ServiceFault};
 
 /// For the snapshots in old recordings, whose warnings name no port.
 #[cfg(feature = "serde")]

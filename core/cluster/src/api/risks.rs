@@ -8,8 +8,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
 use standin_base::kinds::problems;
+use standin_base::private::Private;
+use standin_base::reader::{Audience, Reader};
 
+use super::cause::Cause;
 use super::problems::{list_nodes, look_alike, name_nodes};
 use super::router_types::{RouterState, RouterStatus};
 use super::service_types::{Remark, RemarkKind};
@@ -17,7 +21,6 @@ use super::status::{
     AddressStatus, FailingCheck, NodeName, NodeStatus, Problem, Status, Warning, rounded_up, summarise,
 };
 use super::timing_status::Misfit;
-use crate::{Audience, Cause, Failure, Private, Reader};
 
 /// For so many minutes a failover counts as recent.
 pub(crate) const RECENT_MINUTES: u64 = 10;

@@ -2,7 +2,9 @@
 
 use serde::{Serialize as _, Serializer};
 
-use crate::{Cause, MoveLine, Reader};
+use standin_base::reader::Reader;
+
+use super::cause::{Cause, MoveLine};
 
 pub(super) fn cause<S: Serializer>(cause: &Cause, to: S) -> Result<S::Ok, S::Error> {
     cause.describe(Reader::OPERATOR).serialize(to)

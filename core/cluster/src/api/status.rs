@@ -8,7 +8,12 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
+use standin_base::private::Private;
+use standin_leases::addresses::link_problem::LinkProblem;
+
 use super::beacon_types::BeaconStatus;
+use super::cause::{Cause, LastMove};
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
 pub use super::held_back::{HeldBack, SharedFailure};
@@ -18,7 +23,6 @@ pub use super::key_status::{KeyStatus, PeerKey};
 use super::router_types::RouterStatus;
 use super::service_types::{Remark, ServiceOutage, ServiceStatus};
 use super::timing_status::TimingStatus;
-use crate::{Cause, Failure, LastMove, LinkProblem, Private};
 
 pub use super::problems::{Problem, Warning};
 

@@ -213,7 +213,10 @@ mod tests {
         commands.request_reload_of_edit(&mut harness.at(0), RequestId(2), false);
         commands.finish_reload(&mut harness.at(1), &Response::Done);
 
-        let refusal = Refusal::FailsOnHolder { check: "web".into(), failure: crate::Ending::TimedOut.into() };
+        let refusal = Refusal::FailsOnHolder {
+            check: "web".into(),
+            failure: standin_base::failure::Ending::TimedOut.into(),
+        };
         commands.refuse_reload(&mut harness.at(2), &refusal, Reader::OPERATOR);
 
         let refused =

@@ -8,8 +8,8 @@ use standin_base::failure::Failure;
 use standin_base::machine::JobId;
 use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
+use standin_leases::addresses::service_fault::ServiceFault;
 
-use crate::ServiceFault;
 use crate::api::config::{Alarm, CheckConfig};
 use crate::api::host::{CommandEnd, Job};
 use crate::api::notice::Notice;

@@ -347,7 +347,7 @@ mod tests {
         let details = |up, failure: &str| Details {
             checks: [CheckStatus {
                 up: Some(up),
-                failure: crate::Failure::private(failure),
+                failure: standin_base::failure::Failure::private(failure),
                 ..CheckStatus::default()
             }]
             .into(),

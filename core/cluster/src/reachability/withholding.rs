@@ -7,11 +7,11 @@ use alloc::string::String;
 use core::net::IpAddr;
 
 use standin_leases::Plant;
+use standin_leases::addresses::link_problem::LinkProblem;
 use standin_leases::addresses::reason::Obstacle;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
 
-use super::verdict::LinkProblem;
 use crate::addresses::Addresses;
 use crate::api::config::AddressConfig;
 use crate::api::status::InterfaceStatus;

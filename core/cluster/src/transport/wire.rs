@@ -50,6 +50,7 @@ use standin_base::bytes::layout::{By, Form, layouts, numbers, variants};
 use standin_base::bytes::{DecodeError, Framing, Reader, Writer};
 use standin_base::failure::Failure;
 use standin_base::private::Private;
+use standin_leases::addresses::link_problem::LinkProblem;
 
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
@@ -58,7 +59,6 @@ use crate::api::host::FailedHook;
 use crate::api::service_types::{Remark, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
-use crate::reachability::verdict::LinkProblem;
 
 pub(crate) const MAGIC: [u8; 4] = *b"STDN";
 

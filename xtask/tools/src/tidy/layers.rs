@@ -78,6 +78,8 @@ const TABLE: &[Row] = &[
     Row { module: "base::text", may: &[&["base::time"]] },
     Row { module: "base::fencing", may: &[&["base::time"]] },
     Row { module: "base::defence", may: &[&["base::time", "base::host", "base::address_map"]] },
+    Row { module: "base::private", may: &[&["base::reader"]] },
+    Row { module: "base::failure", may: &[&["base::private", "base::reader"]] },
     Row { module: "base::*", may: &[] },
     Row { module: "leases", may: &[] },
     Row { module: "cluster::api", may: &[] },

@@ -17,11 +17,11 @@ use standin_base::failure::Failure;
 use standin_base::private::Private;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
+use standin_leases::addresses::service_fault::ServiceFault;
 
 pub(super) use self::failures::Standing;
 use self::holder_checks::HolderChecks;
 use self::units::{Demand, Units};
-use crate::ServiceFault;
 use crate::api::config::Config;
 use crate::api::host::CommandEnd;
 use crate::api::service_types::{
