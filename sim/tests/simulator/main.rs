@@ -84,6 +84,25 @@ fn the_readme_shows_what_its_first_command_prints() {
 }
 
 #[test]
+fn the_readme_shows_a_failure_as_it_is_shrunk() {
+    let readme = fs::read_to_string(root().join("README.md")).unwrap();
+    let (_, example) = readme.split_once("```sh\ncargo xtask sim --seed 42 --protocol").unwrap();
+    let (options, rest) = example.split_once('\n').unwrap();
+    let (_, rest) = rest.split_once("```text\n").unwrap();
+    let (excerpt, _) = rest.split_once("```").unwrap();
+
+    let (status, report) = run(&format!("sim --seed 42 --protocol{options}"));
+
+    assert_eq!(status, 1, "{report}");
+    for line in excerpt.lines().filter(|line| *line != "…") {
+        assert!(
+            report.lines().any(|real| real == line),
+            "the README shows\n{line}\nbut the output is\n{report}"
+        );
+    }
+}
+
+#[test]
 fn ctdb_admits_split_brain_in_its_verdict_and_explains_its_exits() {
     let report = output("sim --protocol ctdb --seed 42");
     assert!(report.contains("\nPASSED WITH SPLIT BRAIN\n  This cluster follows CTDB's rules"), "{report}");
