@@ -189,7 +189,7 @@ fn two_of_three_hosts_are_switched_off() {
     reader.on(0, "standin undrain 10.0.0.2; standin undrain 10.0.0.3");
 
     let procedure = section("guides/maintenance.md", "Switch two of three hosts off");
-    let (shorten, restore) = procedure.split_once("When they are back").unwrap();
+    let (shorten, restore) = procedure.split_once("When the two hosts are back").unwrap();
     reader.follow_text(shorten);
     // Nothing of the other hosts arrives, for longer than any lease.
     let isolate = |plugged| {

@@ -57,7 +57,7 @@ fn slow_kubernetes() {
         fs::write(reader.bed.root(host).unwrap().join("etc/standin/pod.yaml"), blocks(&page)[0].1).unwrap();
     }
     let (first, others) = page.split_once("## 3. Add the other hosts").unwrap();
-    let (others, result) = others.split_once("The address stays on the first host").unwrap();
+    let (others, result) = others.split_once("Adding the two nodes does not itself move").unwrap();
     reader.follow_text(first);
     // The controller manager would create this account.
     reader.on(3, &format!("{KUBECTL} -n kube-system create serviceaccount default"));

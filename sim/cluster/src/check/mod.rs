@@ -141,6 +141,11 @@ pub(super) const PROMISES: &[Promise] = &[
     ("unit-needs-address", "units", "docs/guides/services.md, What happens when"),
     ("holder-runs-units", "units", "docs/guides/services.md, What happens when"),
     ("unit-stops-first", "units", "docs/guides/services.md, What happens when"),
+    (
+        "failed-service-is-an-outage",
+        "service-status",
+        "docs/guides/services.md, When an address is available",
+    ),
     ("available-needs-units", "service-status", "docs/guides/services.md, When an address is available"),
     ("long-start-is-a-problem", "service-status", "docs/guides/services.md, When an address is available"),
     ("failed-start-is-reported", "service-status", "docs/guides/services.md, After a failure"),

@@ -39,7 +39,7 @@ mod routed_clients;
 mod router_watch;
 mod serials;
 mod served;
-mod service_status;
+pub(super) mod service_status;
 mod sockets;
 mod stability;
 mod status;

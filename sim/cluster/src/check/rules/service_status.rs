@@ -71,7 +71,7 @@ fn judge(status: &Status, file: &Config, address: IpAddr, is_start: bool, waited
 }
 
 /// The grace of a start must not hide a failure that the same status reports.
-fn judge_level(status: &Status, file: &Config) -> Verdict {
+pub(in crate::check) fn judge_level(status: &Status, file: &Config) -> Verdict {
     // In another file, a unit or check may belong to other addresses.
     let files_differ = status.warnings.iter().any(|it| matches!(it, Warning::ConfigDiffers { .. }));
     let has_failed_service = |one: &&AddressConfig| {

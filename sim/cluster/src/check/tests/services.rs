@@ -1,10 +1,11 @@
 //! Hooks, units and resets of clients do not follow their addresses.
 
 use standin_base::machine::JobId;
-use standin_cluster::{Done, Job};
+use standin_cluster::{Done, Failure, Job, MissingService, ServiceOutage, Warning};
 use standin_sim_engine::kit_helpers::usual_vip4;
 
 use super::*;
+use crate::check::rules::service_status::judge_level;
 use crate::host::systemd::{self, UnitEvent};
 
 pub(super) const PROOFS: &[Proof] = &[
@@ -19,6 +20,7 @@ pub(super) const PROOFS: &[Proof] = &[
     ("reported-state-is-true", state_is_false),
     ("unit-stops-first", address_leaves_before_its_unit),
     ("available-needs-units", || daemon_runs_another_unit(0, None, None)),
+    ("failed-service-is-an-outage", grace_hides_a_failure),
     ("holder-runs-units", || daemon_runs_another_unit(0, Some("slow.service"), None)),
     ("unit-needs-address", || daemon_runs_another_unit(1, None, Some("unit n1 web.service start"))),
     ("resets-can-be-disabled", forbidden_tickle_is_sent),
@@ -69,6 +71,25 @@ fn daemon_runs_another_unit(host: u32, unit: Option<&str>, action: Option<&str>)
         cluster.act(action);
     }
     cluster.broken_within(10)
+}
+
+/// The status reports that the unit has failed on n1, but treats its start on the holder as a first one.
+fn grace_hides_a_failure() -> Option<&'static str> {
+    let cluster = CalmCluster::new(UNITS);
+    let file = host::active_config(&cluster.0.world, HostId(0));
+    let mut status = host::status(&cluster.0.world, HostId(0)).expect("the daemon runs");
+    assert!(judge_level(&status, file).is_ok());
+
+    let unit = String::from("web.service");
+    let why = MissingService::UnitStarting(unit.clone());
+    status.addresses[0].service_outage = Some(ServiceOutage { why, failed: false, seconds: 0 });
+    status.warnings.push(Warning::UnitFailed {
+        node: status.nodes[1].name(),
+        unit,
+        problem: Failure::default(),
+    });
+
+    judge_level(&status, file).err().map(|violation| violation.checker)
 }
 
 fn forbidden_tickle_is_sent() -> Option<&'static str> {
