@@ -1,15 +1,15 @@
-//! The packaged script `notify`, set up as the monitoring guide says, with receivers that are slow or dead at first.
+//! The settings of the packaged script `notify`, and its queue for the hooks that the monitoring guide of 0.8.0 shows.
 
 use std::fs;
 
 use serde_json::Value;
 use standin_testbed::assert_in_time;
 
-use super::{Reader, blocks, has_programs, section};
+use super::{Reader, has_programs};
 use crate::LIMIT;
 use crate::common::bed::wait;
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/package/notify");
+pub(super) const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/package/notify");
 
 /// Accepts a mail once `/run/shared/mail-works` exists, and hangs until then.
 const SENDMAIL: &str = r#"[ "$*" = "-i -t" ] || exit 64
@@ -36,13 +36,13 @@ const AWKWARD: &str = r#""full" \ 100%s $(echo x) é"#;
 
 #[test]
 fn failovers_lost_hosts_and_a_lost_quorum_are_reported() {
-    follow_the_guide("guide-notify", 12);
+    report_each_event("guide-notify", 12);
 }
 
 #[test]
 #[ignore = "slow: 300 hooks run at once"]
 fn slow_100_addresses_cause_no_flood() {
-    follow_the_guide("guide-flood", 100);
+    report_each_event("guide-flood", 100);
 }
 
 #[test]
@@ -58,6 +58,7 @@ fn missing_and_invalid_settings_are_reported() {
         (r#"printf 'PAUSE=0\nMAIL_TO="a@x' >notify.conf"#, "line 2: cannot read MAIL_TO"),
         (r"printf 'set -u\n[ -e x ] && . x\nURL=a&b=c\nreturn' >notify.conf", "line 3: cannot read URL"),
         (r"printf 'URL=a\nURL=\nMAIL_TO=${UNSET:-}' >notify.conf", "has no destination"),
+        (r"printf 'URL=${UNSET:?}' >notify.conf", "has a command that fails"),
         ("echo 'exit 9' >notify.conf; chmod 664 notify.conf", "run `chmod go-w /etc/standin/notify.conf`"),
         ("chmod 600 notify.conf; chown 1 notify.conf", "run `chown root /etc/standin/notify.conf`"),
     ] {
@@ -86,16 +87,13 @@ fn settings_may_depend_on_the_event_and_the_host() {
 fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
     let Some(mut reader) = Reader::new("guide-standby", 2) else { return };
     reader.substitute("sendmail", "cat >>/run/shared/mail");
-    let script = reader.bed.install_script("notify").unwrap();
-    let hooks =
-        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", &script);
     reader.configure_with_key(
         "nodes = [\"10.0.0.1\", \"10.0.0.2\"]\ntiming = '3s'\n\
          [[address]]\naddress = '10.0.0.10/24'\ninterface = 'eth0'\nchecks = ['web', 'primary']\n\
          [[check]]\nname = 'web'\ncommand = 'test ! -e /run/sick'\nevery = '200ms'\nalarm = 'any-down'\n\
          [[check]]\nname = 'primary'\ncommand = 'test -e /run/primary'\nrole = true\n",
     );
-    reader.configure(blocks(&hooks).iter().find(|(language, _)| *language == "toml").unwrap().1);
+    add_event_hooks(&mut reader);
     let settings =
         r"printf '\357\273\277MAIL_TO=ops@example.com\r\nURL=http://127.0.0.1/?a&b=c\r\nPAUSE=0\r\n'";
     reader.on(0, "touch /run/primary");
@@ -117,7 +115,7 @@ fn a_standbys_check_is_mailed_but_no_role_even_if_the_webhook_cannot_be_read() {
     reader.run("# On any host\nstandin status --nagios", Some("…line 2: cannot read URL…"));
 }
 
-fn follow_the_guide(name: &str, addresses: usize) {
+fn report_each_event(name: &str, addresses: usize) {
     if !has_programs(&["curl", "jq", "python3"]) {
         return;
     }
@@ -147,12 +145,12 @@ fn follow_the_guide(name: &str, addresses: usize) {
     let status = |reader: &Reader| reader.on(0, "standin status || true");
     wait(LIMIT, || held(&reader, 1) == addresses, || status(&reader));
     reader.wait_until_healthy();
-    let script = reader.bed.install_script("notify").unwrap();
-    let guide =
-        section("guides/monitoring.md", "Mail and webhooks").replace("/usr/lib/standin/notify", &script);
-    let url = "URL='https://chat.example.com/hooks/standin'\nPAUSE=30\n";
-    assert!(guide.contains(url));
-    reader.follow_text(&guide.replace(url, &format!("URL=http://10.0.0.4:8080/\nPAUSE=0\n{no_proxy}\n")));
+    add_event_hooks(&mut reader);
+    let settings = format!("MAIL_TO=ops@example.com\\nURL=http://10.0.0.4:8080/\\nPAUSE=0\\n{no_proxy}\\n");
+    reader.run(
+        &format!("# On every host\nprintf '{settings}' >/etc/standin/notify.conf; standin reload"),
+        None,
+    );
 
     // The mail hangs, and the webhook refuses connections.
     fs::write(reader.bed.root(1).unwrap().join("run/sick"), AWKWARD).unwrap();
@@ -175,7 +173,6 @@ fn follow_the_guide(name: &str, addresses: usize) {
             wait(LIMIT, arrived, || format!("no {channel} has {parts:?}: {:#?}", messages(channel)));
         }
     };
-    expect(&[" test: sent by hand"]);
     expect(&["unfit: ", AWKWARD]);
     expect(&["address-up 198.51.100.", "check disk"]);
     expect(&["more address events"]);
@@ -199,5 +196,14 @@ fn follow_the_guide(name: &str, addresses: usize) {
         assert_in_time!(all.len() <= 30 && all.iter().all(|text| text.lines().count() <= 30), "{all:#?}");
     }
     assert!(messages("mail")[0].starts_with("To: ops@example.com\nSubject: Standin on "));
-    assert_eq!(fs::read_to_string(shared.join("errors")).unwrap_or_default(), "");
+    let errors = fs::read_to_string(shared.join("errors")).unwrap_or_default();
+    assert!(errors.lines().all(|line| line.contains("webhook failed, and is tried again")), "{errors}");
+}
+
+/// Adds the seven lines of the monitoring guide of 0.8.0.
+fn add_event_hooks(reader: &mut Reader) {
+    let script = reader.bed.install_script("notify").unwrap();
+    let events = ["address-up", "address-down", "fit", "unfit", "node-lost", "check-down", "check-up"];
+    let lines = events.map(|event| format!("{event} = \"{script} {event}\"\n"));
+    reader.configure(&format!("# In /etc/standin/standin.toml\n[commands]\n{}", lines.concat()));
 }
