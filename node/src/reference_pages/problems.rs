@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use standin_cluster::{Problem, Risk, problem_kinds};
 
-use super::alert_rules::covered_kinds;
+use super::alert_rules::alert_for;
 use super::{compare, read};
 
 #[test]
@@ -14,7 +14,6 @@ fn the_problems_are_current() {
     let mut comments = row_comments(&tables, "        ///", "        \"");
     comments.extend(row_comments(&derived, "    //", "    (\""));
     let rules = read("docs/reference/metrics-alerts.yml");
-    let alerts = covered_kinds(&rules);
 
     let is_of_cluster = |kind: &&str| !Problem::KINDS.contains(kind) && !Risk::KINDS.contains(kind);
     let mut text = String::new();
@@ -29,9 +28,7 @@ fn the_problems_are_current() {
             let Some([meaning, remedy]) = comments.get(kind).map(Vec::as_slice) else {
                 panic!("the comment of `{kind}` needs two paragraphs: its meaning and its remedy");
             };
-            let Some((_, alert)) = alerts.iter().find(|(covered, _)| *covered == kind) else {
-                panic!("metrics-alerts.yml has no rule for the problem `{kind}`");
-            };
+            let alert = alert_for(&rules, kind);
             text += &format!("| `{kind}` | {meaning} | {remedy} | `{alert}` |\n");
         }
     }

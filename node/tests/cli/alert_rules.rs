@@ -1,14 +1,26 @@
 //! Reads the alert rules. The generator of the manual's list of problems includes this file too.
 
-/// The kinds of problems that each alert covers: those that it selects, and those that its comment names.
-pub(crate) fn covered_kinds(rules: &str) -> Vec<(&str, &str)> {
-    let mut covered = Vec::new();
+/// The alert for a kind of problem: the one that selects the kind or names it in its comment, or else the one for all other kinds.
+///
+/// `cli/alerts.rs` has Prometheus confirm this for every kind.
+pub(crate) fn alert_for<'a>(rules: &'a str, kind: &str) -> &'a str {
     for rule in rules.split("- alert: ").skip(1) {
-        let alert = rule.split_whitespace().next().unwrap();
-        for mark in ["# covers \"", "standin_problem{kind=~\"", "standin_problem{kind=\""] {
-            let lists = rule.split(mark).skip(1).map(|rest| rest.split('"').next().unwrap());
-            covered.extend(lists.flat_map(|list| list.split('|')).map(|kind| (kind, alert)));
+        if kinds_after(rule, &["# covers \"", "standin_problem{kind=~\"", "standin_problem{kind=\""])
+            .contains(&kind)
+        {
+            return rule.split_whitespace().next().unwrap();
         }
     }
-    covered
+    "StandinAtRisk"
+}
+
+/// The kinds in the lists, such as `lost|banned"`, that follow any of the `marks`.
+pub(crate) fn kinds_after<'a>(text: &'a str, marks: &[&str]) -> Vec<&'a str> {
+    let mut kinds = Vec::new();
+    for mark in marks {
+        for rest in text.split(mark).skip(1) {
+            kinds.extend(rest.split('"').next().unwrap().split('|'));
+        }
+    }
+    kinds
 }

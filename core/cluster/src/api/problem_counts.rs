@@ -17,8 +17,7 @@ const DERIVED: &[Derived] = &[
     //
     // Run `standin status`, which shows why no node can serve the address.
     ("unserved", |status| if status.knows_holders() { status.unserved().count() } else { 0 }),
-    // The number of risks, each of which also counts under its own kind. Its alert counts the hosts that can serve
-    // each address.
+    // The number of risks, each of which also counts under its own kind. Those kinds raise the alerts.
     //
     // See the risks in `standin status`.
     ("at_risk", |status| status.risks().len()),

@@ -1,7 +1,7 @@
 //! The one list of problems that `standin status`, the metric `standin_problem` and the alert rules share.
 //!
-//! A row is a problem's kind, its variant and its text. A test fails unless each kind has an alert rule in
-//! `docs/reference/metrics-alerts.yml`. Kinds are part of the released interface.
+//! A row is a problem's kind, its variant and its text. A kind raises the alert `StandinAtRisk`, unless
+//! `docs/reference/metrics-alerts.yml` gives it to another rule. Kinds are part of the released interface.
 //!
 //! Write a row's comment for operators, in two paragraphs: the meaning, and the remedy. It becomes a row of
 //! `docs/reference/problems.md`.

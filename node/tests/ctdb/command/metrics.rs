@@ -37,7 +37,9 @@ impl Prometheus {
         }
         let folder = cluster.base(0).join("prometheus");
         fs::create_dir_all(&folder).unwrap();
-        let rules = fs::read_to_string(manual("metrics-alerts.yml")).unwrap();
+        let rules = fs::read_to_string(manual("metrics-alerts.yml"))
+            .unwrap()
+            .replace("interval: 15s", "interval: 1s");
         let soon =
             |line: &str| if line.trim().starts_with("for: ") { "        for: 1s\n" } else { line }.to_owned();
         fs::write(folder.join("rules.yml"), rules.split_inclusive('\n').map(soon).collect::<String>())
@@ -74,7 +76,7 @@ impl Prometheus {
         for target in panels.iter().flat_map(|panel| panel["targets"].as_array().unwrap()) {
             let expression = target["expr"].as_str().unwrap();
             let query = expression.replace("$job", ".*").replace("$__rate_interval", "1m");
-            // These list what is wrong, and `cli/monitoring.rs` sees them do so.
+            // These list what is wrong, and `cli/dashboard.rs` sees them do so.
             if expression.ends_with("> 0") || expression.ends_with("== 1") {
                 self.query(&query);
                 continue;
@@ -97,10 +99,4 @@ pub(crate) fn promtool(arguments: &[&str], input: &str) {
     child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     let output = child.wait_with_output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
-}
-
-#[test]
-fn the_alert_rules_of_the_manual_fire_when_they_should() {
-    let test = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/ctdb/command/metrics-alerts-test.yml");
-    promtool(&["test", "rules", test.to_str().unwrap()], "");
 }

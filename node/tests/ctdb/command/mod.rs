@@ -101,6 +101,8 @@ fn each_node_sees_the_majority_that_is_there() {
         wait_until("metrics say so", || metrics::page(0).contains("\nstandin_addresses_unserved 3\n"));
         if let Some(prometheus) = &prometheus {
             wait_until("each address is an alert", || prometheus.query(alerts).len() == 3);
+            let lost = "ALERTS{alertname='StandinAtRisk',kind='lost',alertstate='firing'}";
+            wait_until("so is each lost node", || prometheus.query(lost).len() == 2);
         }
     });
 }

@@ -96,6 +96,14 @@ impl Tree {
             copy(&tree.sources.join(name), &tree.files.join(place), 0o644)?;
         }
         manual::install(root, site, &tree.files.join(DOCS))?;
+        // Minimal images omit the manual, which has these too.
+        for name in ["metrics-alerts.yml", "metrics-dashboard.json"] {
+            copy(
+                &root.join("docs/reference").join(name),
+                &tree.files.join("usr/share/standin").join(name),
+                0o644,
+            )?;
+        }
         for name in ["LICENSE-MIT", "LICENSE-APACHE"] {
             copy(&root.join(name), &tree.files.join(LICENSES).join(name), 0o644)?;
         }
