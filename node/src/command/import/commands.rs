@@ -46,14 +46,12 @@ pub(super) fn commands(hosts: &[Host], owners: &[IpAddr], sends_mail: bool) -> S
     let start = merged(&startup).map(|lines| lines.join("\n"));
     let instances = || hosts.iter().flat_map(|host| &host.instances);
     let has_scripts = start.is_some() || instances().any(|one| !one.notify.is_empty());
-    let mut section =
-        Section::new("[commands]", instances().next().map_or_else(Place::default, |one| one.place))
-            // keepalived sets no limit, and this is the longest.
-            .optional("timeout", has_scripts.then(|| quoted("1h")));
-    for event in ["address-up", "address-down", "unfit", "fit", "check-down", "check-up"] {
-        section = section.optional(event, sends_mail.then(|| quoted(&format!("{MAILER} {event}"))));
-    }
-    section.optional("start", start.as_deref().map(quoted))
+    let section = Section::new("[commands]", instances().next().map_or_else(Place::default, |one| one.place))
+        // keepalived sets no limit, and this is the longest.
+        .optional("timeout", has_scripts.then(|| quoted("1h")));
+    section
+        .optional("verdict", sends_mail.then(|| quoted(&format!("{MAILER} verdict"))))
+        .optional("start", start.as_deref().map(quoted))
 }
 
 /// The statements in which each host runs its own lines. A host without a file gets those of the first. A line break within a

@@ -135,7 +135,7 @@ fn mails_and_events_have_something_in_their_place() {
     let lines = [
         "command = \"bash -c '</dev/tcp/127.0.0.1/25'\"",
         "every = \"10s\"",
-        "address-up = \"/usr/lib/standin/notify address-up\"",
+        "verdict = \"/usr/lib/standin/notify verdict\"",
     ];
     let notes = ["MAIL_TO=noc@example.com", "no SNMP", "a FIFO", "Standin runs this in a shell"];
     becomes(&["monitored/keepalived.conf"], &TWO, &lines, &notes);

@@ -231,7 +231,7 @@ fn mail_is_sent_only_if_keepalived_sends_it() {
     ] {
         let top = format!("global_defs {{\nnotification_email {{ a@example.com }}\n{global}\n}}");
         let (toml, _) = imported(&top, [own; 2]);
-        assert_eq!(toml.contains("/usr/lib/standin/notify unfit"), is_sent, "{global}, {own}:\n{toml}");
+        assert_eq!(toml.contains("/usr/lib/standin/notify verdict"), is_sent, "{global}, {own}:\n{toml}");
     }
 }
 

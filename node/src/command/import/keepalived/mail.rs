@@ -25,7 +25,8 @@ pub(in super::super) fn settings(hosts: &[Host], options: Options, notes: &mut N
         (
             Kind::Different,
             format!(
-                "for mail, every host needs a `sendmail` that works, instead of `smtp_server`, and {file}"
+                "for mail, every host needs a `sendmail` that works, instead of `smtp_server`, and {file}. Standin \
+                 mails outages and lasting risks, not every move"
             ),
         )
     };
