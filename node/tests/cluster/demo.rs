@@ -120,6 +120,33 @@ fn the_page_is_on_the_callers_loopback_and_outlives_the_holder() {
 }
 
 #[test]
+#[ignore = "slow: a host has to boot again"]
+fn slow_the_page_of_a_host_that_has_lost_power_shows_that_power_cut() {
+    let Some(unpacked) = Unpacked::new() else { return };
+    in_namespace(move || {
+        ip("link set lo up");
+        let mut command = unpacked.as_nobody("exec bin/standin demo --page --shell");
+        let mut demo = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+        let script = r#"
+            await 'standin move 192.0.2.10 a; standin why 192.0.2.10'
+            crash a; await 'standin why 192.0.2.10 | grep lost'
+            boot a; await 'standin move 192.0.2.10 a'
+            echo is-back
+        "#;
+        demo.stdin.as_mut().unwrap().write_all(format!("{AWAIT}{script}\n").as_bytes()).unwrap();
+        let mut lines = BufReader::new(demo.stdout.take().unwrap()).lines();
+        assert_in_time!(lines.any(|line| line.unwrap().ends_with("is-back")));
+
+        let page = || http_get("127.0.0.1:4381", "/page.json");
+        let shows_power_cut = || {
+            let page = page();
+            page.contains(r#""source":{"address":"10.0.0.1""#) && page.contains("a was lost")
+        };
+        assert_in_time!(comes_true(LIMIT, shows_power_cut), "{}", page());
+    });
+}
+
+#[test]
 fn ctrl_c_in_the_shell_ends_only_the_command() {
     let Some(unpacked) = Unpacked::new() else { return };
     let line = "exec env --default-signal script -qec 'bin/standin demo --shell; read word; echo got-$word' /dev/null";

@@ -8,6 +8,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::active::Active;
 use super::checks::ChecksFile;
+use super::history_store::HistoryView;
 use super::holder_endpoint::HolderEndpoint;
 use super::status_page::StatusPage;
 use crate::clock::Clock;
@@ -66,11 +67,10 @@ pub(super) struct Views {
 }
 
 impl Views {
-    /// `stored`: the moves that earlier daemons have recorded.
     pub(super) fn new(
         metrics: NodeMetrics,
         file: &ClusterFile,
-        stored: &[Record],
+        history: HistoryView,
         clock: Clock,
         facts: UnboundedSender<Fact>,
     ) -> Self {
@@ -78,7 +78,7 @@ impl Views {
             metrics,
             service: Service::begin(),
             checks: ChecksFile::default(),
-            page: StatusPage::new(stored, clock),
+            page: StatusPage::new(history, clock),
             endpoint: HolderEndpoint::new(facts),
             shown: None,
         };
@@ -88,13 +88,9 @@ impl Views {
 
     /// Follows a file that has become active.
     pub(super) fn configure(&mut self, file: &ClusterFile) {
-        let addresses = || file.addresses.iter().map(|one| one.public.address);
-        self.page.configure(file.status_page, addresses());
-        self.endpoint.configure(file.holder_endpoint_binding(), addresses());
-    }
-
-    pub(super) fn follow_clock(&mut self, offset: i64) {
-        self.page.history.follow_clock(offset);
+        let addresses = file.addresses.iter().map(|one| one.public.address);
+        self.page.configure(file.status_page);
+        self.endpoint.configure(file.holder_endpoint_binding(), addresses);
     }
 
     /// The daemon exits, and may wait for its disk first.
@@ -105,16 +101,14 @@ impl Views {
     /// Notes a move, and returns it as it is stored.
     pub(super) fn record(&mut self, one: MoveRecord) -> Record {
         self.metrics.recorded(&one);
-        let record = Record::from(one.clone());
-        self.page.history.record(&one, &record);
-        record
+        Record::from(one)
     }
 
     /// What cannot wait for [`follow`](Self::follow). To be called after each turn, with the time of its last input. Returns whether
     /// a viewer of the page waits.
     pub(super) fn follow_lease(&mut self, cluster: &Cluster, clock: Clock, now: Instant) -> bool {
         self.endpoint.follow_lease(cluster, clock);
-        self.page.history.follow_lease(now, cluster.lease_end());
+        self.page.sight.follow_lease(now, cluster.lease_end());
         self.page.is_wanted()
     }
 
@@ -132,9 +126,7 @@ impl Views {
         self.metrics.connections = Some(cluster.connection_counts());
         self.metrics.publish(|now| {
             let lease_left = cluster.lease_end().map_or(Duration::ZERO, |end| end.since(now));
-            let mut status = cluster.status(now);
-            edits.add_to(&mut status);
-            snapshot(&status, lease_left)
+            snapshot(&cluster.status(now), lease_left)
         });
         if self.service.is_heard() {
             let revision = cluster.status_revision();

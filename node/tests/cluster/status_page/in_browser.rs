@@ -1,14 +1,15 @@
-//! The page in Chromium is never green without fresh data.
+//! The page in Chromium is never green without fresh data, and has the same history on every node.
 
 use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use standin_testbed::{Network, Testbed, assert_in_time, comes_true};
 
 use super::browser::Browser;
 use super::{OPTIONS, PAGE, StalledDriver, get_json, on_client, port_of, request};
+use crate::common::bed::wait;
 use crate::{ALL, LIMIT, hosts, section, shell, standin, wait_out_start_up, wait_until_healthy, write};
 
 /// The word that a viewer sees at the top.
@@ -51,6 +52,42 @@ fn shows(browser: &mut Browser, expression: &str, text: &str) {
     assert_eq!(browser.errors, [json!(null); 0]);
 }
 
+/// Waits for a banner and a text. With `STANDIN_SCREENSHOTS`, stores pictures of the page in that directory.
+#[track_caller]
+fn expect(browser: &mut Browser, name: &str, banner: &str, text: &str) {
+    shows(browser, BANNER, banner);
+    shows(browser, "document.body.innerText", text);
+
+    let Some(directory) = std::env::var_os("STANDIN_SCREENSHOTS").map(PathBuf::from) else { return };
+    for (width, is_dark) in [(1_200, false), (1_200, true), (360, false)] {
+        browser.resize(width, is_dark);
+        let file = format!("{name}-{width}{}.png", if is_dark { "-dark" } else { "" });
+        browser.screenshot(&directory.join(file));
+    }
+}
+
+/// Waits until all nodes list the same moves, and draw the same timelines.
+#[track_caller]
+fn wait_for_one_history() {
+    let history = |node| {
+        let mut page = get_json(node, "/page.json");
+        let mut timelines = Vec::new();
+        for row in page["rows"].as_array_mut().into_iter().flatten() {
+            // The last span ends at the time of the request.
+            if let Some(last) = row["spans"].as_array_mut().and_then(|spans| spans.last_mut()) {
+                last["to"] = Value::Null;
+            }
+            timelines.push(json!([row["addresses"], row["spans"], row["totals"]["0"]]));
+        }
+        json!({ "moves": page["moves"], "timelines": timelines })
+    };
+    let agree = || {
+        let [first, second, third] = ALL.map(history);
+        first["moves"][0].is_object() && first == second && second == third
+    };
+    wait(LIMIT, agree, || ALL.map(|node| history(node).to_string()).join("\n"));
+}
+
 /// To be called when a fault has begun. Lateness is never excused here.
 #[track_caller]
 fn turns_grey(browser: &mut Browser) {
@@ -76,6 +113,8 @@ fn the_page_fits_a_phone_keeps_text_as_text_and_turns_grey_with_a_stalled_driver
         let overflows =
             "[...document.querySelectorAll('body *')].some(one => one.getBoundingClientRect().right > 360)";
         assert_eq!(browser.evaluate(overflows), false);
+        let bounds = "['at_least', 'at_most'].map(kind => [4_150e3, 179_500e3].map(micros => downtime({ kind, micros })))";
+        assert_eq!(browser.evaluate(bounds), json!([["≥ 4.1 s", "≥ 2 min 59 s"], ["≤ 4.2 s", "≤ 3 min"]]));
         let stalled = StalledDriver::new(bed, 0);
         turns_grey(browser);
         assert_eq!(browser.evaluate("document.title"), "NO DATA · Standin");
@@ -115,49 +154,28 @@ fn slow_a_hung_host_a_replayed_answer_and_a_dead_script_turn_grey_and_a_moved_ad
     });
 }
 
-/// Also makes the README's picture. With `STANDIN_SCREENSHOTS`, all are stored in that directory.
+/// Also makes the README's picture.
 #[test]
 #[ignore = "slow: a history has to build up"]
 fn slow_the_page_follows_moves_an_outage_a_lost_quorum_and_its_own_death() {
     let Some(bed) = &mut start("page-story", "") else { return };
-    let directory = std::env::var_os("STANDIN_SCREENSHOTS").map(PathBuf::from);
     let space = bed.space("client");
     on_client(&space, || {
         let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)));
-        let expect = |browser: &mut Browser, name: &str, banner: &str, text: &str| {
-            shows(browser, BANNER, banner);
-            shows(browser, "document.body.innerText", text);
-            for (width, is_dark) in [(1_200, false), (1_200, true), (360, false)] {
-                browser.resize(width, is_dark);
-                let file = format!("{name}-{width}{}.png", if is_dark { "-dark" } else { "" });
-                directory.iter().for_each(|directory| browser.screenshot(&directory.join(&file)));
-            }
-        };
         let pause = || sleep(Duration::from_secs(8));
         pause();
         shell(bed, 0, "touch /run/no-nginx");
         pause();
         shell(bed, 0, "rm /run/no-nginx");
         bed.power_off(2).unwrap();
-        let off = Instant::now();
         pause();
         bed.power_on(2).unwrap();
-        let off = off.elapsed();
         bed.start(2).unwrap();
         wait_until_healthy(bed, &ALL);
         standin(bed, 0, &format!("move {} web3", bed.addresses()[0]));
         pause();
         expect(browser, "healthy", "HEALTHY", "moved by hand");
-        for row in get_json(2, "/page.json")["rows"].as_array().unwrap() {
-            let spans = row["spans"].as_array().unwrap();
-            let time = |span: &serde_json::Value, end: &str| span[end].as_i64().unwrap();
-            let longest_gap =
-                spans.windows(2).map(|pair| time(&pair[1], "from") - time(&pair[0], "to")).max();
-            assert!(
-                longest_gap.is_none_or(|gap| gap >= off.as_millis() as i64),
-                "web3 claims to know its absence: {row}"
-            );
-        }
+        wait_for_one_history();
 
         ALL.into_iter().for_each(|node| drop(shell(bed, node, "touch /run/no-postgres")));
         bed.power_off(2).unwrap();
@@ -168,5 +186,42 @@ fn slow_the_page_follows_moves_an_outage_a_lost_quorum_and_its_own_death() {
         expect(browser, "no-quorum", "OUTAGE", "no quorum");
         bed.power_off(1).unwrap();
         expect(browser, "dead", "NO DATA", "the host does not answer");
+    });
+}
+
+#[test]
+#[ignore = "slow: all hosts are off for a while"]
+fn slow_the_time_in_which_all_hosts_were_off_is_unknown_and_their_downtime_a_lower_bound() {
+    let Some(bed) = &mut start("page-blackout", "") else { return };
+    let space = bed.space("client");
+    on_client(&space, || {
+        let has_history = |node| get_json(node, "/status.json")["addresses"][0]["since"].is_string();
+        wait(LIMIT, || ALL.into_iter().all(has_history), || get_json(0, "/page.json").to_string());
+        sleep(Duration::from_secs(12));
+
+        for node in ALL {
+            bed.power_off(node).unwrap();
+        }
+        let powered_off = Instant::now();
+        sleep(Duration::from_secs(10));
+        for node in ALL {
+            bed.power_on(node).unwrap();
+        }
+        let off = powered_off.elapsed();
+        bed.start_all().unwrap();
+        wait_until_healthy(bed, &ALL);
+
+        let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)));
+        shows(browser, "document.body.innerText", "no node observed that time");
+        wait(LIMIT, || ALL.into_iter().all(has_history), || get_json(0, "/page.json").to_string());
+        wait_for_one_history();
+        sleep(Duration::from_secs(3));
+        expect(browser, "blackout", "HEALTHY", "≥");
+
+        for row in get_json(0, "/page.json")["rows"].as_array().unwrap() {
+            let total = &row["totals"]["0"];
+            assert_eq!(total["downtime"]["kind"], "at_least", "{row}");
+            assert!(Duration::from_micros(total["unobserved"].as_u64().unwrap()) >= off, "{row}");
+        }
     });
 }

@@ -14,9 +14,10 @@ function draw(page) {
   drawAddresses(page);
   update(byId("majority"), [page.majority]);
   update(byId("nodes"), page.nodes.map((node) => nodeCard(node, page)));
-  update(byId("recorded"), [`recorded by ${page.source.name}, running since ${moment(page.source.started, page.now)}`]);
-  const moves = page.moves.map((move) => moveRow(move, page.now));
-  drawTable("moves", ["Time", "Address", "Move", "Cause", "Downtime"], moves, "No move has been recorded.");
+  const dropped = page.complete_since !== null && `the history is complete since ${moment(page.complete_since, page.now)}`;
+  update(byId("history-note"), [page.is_past_outdated ? "the daemon is still reading the latest ones" : dropped || ""]);
+  const moves = page.moves.map((move) => moveRow(move, page));
+  drawTable("moves", ["Time", "Address", "Move", "Cause", "Downtime"], moves, page.is_past_outdated ? "Not known yet." : "No move has been recorded.");
   byId("cluster").hidden = false;
 }
 
@@ -54,11 +55,11 @@ function drawAddresses(page) {
   const period = { from: minutes > 0 ? page.now - minutes * MINUTE : first, to: page.now };
   const headings = ["Address", "Served by", "Can take over", axis(period), "Downtime"];
   const ifEmpty = count > 0 ? "No address matches the search." : "No addresses are configured.";
-  drawTable("addresses", headings, shown.map((row) => addressRow(row, period)), ifEmpty);
+  drawTable("addresses", headings, shown.map((row) => addressRow(row, period, minutes)), ifEmpty);
   update(byId("address-count"), [String(count)]);
   update(byId("more-rows"), found.length > ROWS_MAX ? [`${found.length - ROWS_MAX} more rows: search to see them.`] : []);
   byId("search").hidden = count < SEARCH_FROM && !query;
-  byId("legend-earlier").hidden = !byId("addresses").querySelector(".earlier");
+  byId("legend-omitted").hidden = !byId("addresses").querySelector(".omitted");
 }
 
 /** The row with only those of its addresses that a search finds. */
@@ -68,12 +69,14 @@ function matching(row, query) {
   return { ...row, addresses: row.addresses.filter(isMatch) };
 }
 
-function addressRow(row, period) {
+function addressRow(row, period, minutes) {
   const listed = row.addresses.slice(0, ADDRESSES_IN_ROW), more = row.addresses.length - listed.length;
   const spans = within(row.spans, period), now = period.to;
   const note = (text) => text && element("small", "", sentence(text));
   const since = row.since !== null
     && `for ${row.at_least ? "at least " : ""}${roughly(now - row.since)}, since ${moment(row.since, now).slice(0, -3)}`;
+  const total = row.totals[minutes];
+  const unobserved = total.unobserved > 0 && `${duration(total.unobserved / 1000, Math.ceil)} unknown`;
   return element("tr", row.tone,
     element("td", "",
       listed.map((address) => element("span", "address", address)),
@@ -87,8 +90,8 @@ function addressRow(row, period) {
     labelledCell("Can take over", "",
       row.standbys || element("span", row.tone === "good" ? "" : "alarm", row.no_standby),
       row.obstacles.map(note)),
-    element("td", "time", timeline(spans, period)),
-    labelledCell("Downtime", row.tone === "bad" ? "alarm" : "", totalDowntime(spans)));
+    element("td", "time", timeline(spans, period, row.drawn_for)),
+    labelledCell("Downtime", row.tone === "bad" ? "alarm" : "", downtime(total.downtime), note(unobserved)));
 }
 
 function nodeCard(node, page) {
@@ -104,14 +107,19 @@ function nodeCard(node, page) {
     element("ul", "tags", node.tags.map((tag) => element("li", tag.is_bad ? "alarm bad" : "", tag.text))));
 }
 
-function moveRow(move, now) {
-  const end = (host) => (host ? hostName(host) : element("span", "alarm bad", "no node"));
-  const to = move.is_unknown ? element("span", "alarm warning", "unknown") : end(move.to);
-  const length = move.downtime === null ? "–" : downtime(move.downtime, move.at_most);
+function moveRow(move, { now, source }) {
+  const isOngoing = move.downtime.kind === "ongoing";
+  const from = move.from ? hostName(move.from) : element("span", "faint", "no known node");
+  const nobody = move.is_unserved ? element("span", "alarm bad", "no node") : element("span", "alarm warning", "unknown");
+  const longest = move.is_of_several && move.downtime.micros >= 100_000 && element("small", "", "the longest");
+  const unobserved = move.unobserved?.map((time) => moment(time, now));
   return element("tr", "",
-    element("td", "faint", moment(move.time, now)),
+    element("td", "faint", moment(move.time, now), move.is_found && element("small", "", "or before")),
     element("td", "address", move.addresses),
-    element("td", "", end(move.from), element("span", "faint", " → "), to),
-    element("td", "", sentence(move.why)),
-    labelledCell("Downtime", move.is_ongoing ? "alarm bad" : "", move.is_ongoing ? "ongoing" : length));
+    element("td", "", from, element("span", "faint", " → "), move.to ? hostName(move.to) : nobody),
+    element("td", "",
+      sentence(move.why),
+      unobserved && element("small", "", `unknown from ${unobserved[0]} to ${unobserved[1]}: no node observed that time`),
+      move.is_local && element("small", "", `only in the history of ${source.name}`)),
+    labelledCell("Downtime", isOngoing ? "alarm bad" : "", downtime(move.downtime), longest));
 }

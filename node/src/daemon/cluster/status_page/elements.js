@@ -6,6 +6,7 @@ const SECOND = 1000, MINUTE = 60 * SECOND, HOUR = 60 * MINUTE, DAY = 24 * HOUR;
 const HUES = [217, 268, 182, 42, 322, 196, 244, 62];
 
 /** @typedef {{name: string, number?: number}} Host A node, or without a number a host that has left the cluster. */
+/** @typedef {{kind: string, micros?: number}} Figure A downtime, as `downtime.rs` has it. */
 /** @typedef {Node | string | null | undefined | false} Child */
 
 /** @param {string} id */
@@ -64,14 +65,42 @@ function roughly(length) {
 }
 
 /**
+ * A length such as "412 ms", "23.4 s" or "3 h 5 min".
  * @param {number} length
- * @param {boolean} atMost
+ * @param {(value: number) => number} round A bound is rounded so that it stays true.
  */
-function downtime(length, atMost) {
-  // The daemon cannot tell a shorter downtime from none.
-  if (length < 100) return "< 0.1 s";
-  const precise = length < SECOND ? `${Math.round(length)} ms` : `${(length / SECOND).toFixed(1)} s`;
-  return (atMost ? "≤ " : "") + (length < 2 * MINUTE ? precise : roughly(length));
+function duration(length, round) {
+  if (length < SECOND) return `${round(length)} ms`;
+  if (length < 2 * MINUTE) return `${(round(length / 100) / 10).toFixed(1)} s`;
+  const units = [[DAY, "d"], [HOUR, "h"], [MINUTE, "min"], [SECOND, "s"]];
+  const at = units.findIndex(([unit]) => length >= unit);
+  const [large, largeName] = units[at];
+  const [small, smallName] = units[at + 1];
+  const rounded = round(length / small) * small;
+  const rest = (rounded % large) / small;
+  return `${Math.floor(rounded / large)} ${largeName}${rest > 0 ? ` ${rest} ${smallName}` : ""}`;
+}
+
+/** @param {Figure} figure */
+function downtime({ kind, micros }) {
+  const length = micros / 1000;
+  switch (kind) {
+    case "at_least":
+      return `≥ ${duration(length, Math.floor)}`;
+    case "exact":
+    case "at_most":
+      // The daemon cannot tell a shorter downtime from none.
+      if (length < 100) return "< 0.1 s";
+      return kind === "exact" ? duration(length, Math.round) : `≤ ${duration(length, Math.ceil)}`;
+    case "none":
+      return "none";
+    case "none_seen":
+      return "none seen";
+    case "ongoing":
+      return "ongoing";
+    default:
+      return "unknown";
+  }
 }
 
 /** @param {number} time As "2027-01-04 16:43:46", in UTC. */

@@ -4,37 +4,44 @@
 //! words that copy once for all viewers, for [`Audience::Page`], which sees no output, commands or paths. The browser only draws,
 //! and notices by itself when the answers stop.
 //!
+//! The past is the cluster's [`Account`](standin_cluster::Account), as in `standin why`. The server derives it when a client asks.
+//!
 //! | module | job |
 //! |---|---|
 //! | `site` | the routes, and how old their data may be |
-//! | `history` | each address's moves, and the times in which this node could not see them |
-//! | `stable_json`, `page_json` | the bodies of `/status.json` and `/page.json` |
-//! | `rows`, `timeline` | the page's table of addresses |
+//! | `past`, `sight` | the account, and whether this node can confirm that its last state still holds |
+//! | `stable_json`, `page_json`, `history_json` | the bodies of `/status.json` and `/page.json` |
+//! | `rows`, `row_history`, `timeline`, `downtime` | the page's table of addresses |
 //! | `document` | the page itself, from the HTML, CSS and JavaScript files here |
 
 mod document;
-mod history;
+mod downtime;
+mod history_json;
 mod page_json;
+mod past;
+mod row_history;
 mod rows;
+mod sight;
 mod site;
 mod stable_json;
 #[cfg(test)]
 mod tests;
 mod timeline;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use standin_cluster::{Audience, Cluster, Reader, Renumbering, Status};
+use standin_cluster::{Audience, Cluster, Reader, Renumbering, Status, UnixMicros};
 use standin_core::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 
-use self::history::{History, Past, unix_millis};
+use self::sight::{Seen, Sight};
 use self::site::Pages;
 use super::edits::Edits;
+use super::history_store::HistoryView;
 use crate::clock::Clock;
 use crate::os::instance;
 use crate::runtime::http::Server;
-use crate::runtime::moves_file::Record;
 
 /// For whom the page is worded.
 fn viewer() -> Reader<'static> {
@@ -47,8 +54,9 @@ pub(super) struct StatusPage {
     server: Server<Pages>,
     requests: mpsc::Receiver<oneshot::Sender<Snapshot>>,
     /// It is kept even without a page, which a reload may add.
-    pub(super) history: History,
+    pub(super) sight: Sight,
     clock: Clock,
+    started: UnixMicros,
     copies: u64,
 }
 
@@ -56,12 +64,16 @@ pub(super) struct StatusPage {
 #[derive(Debug)]
 struct Snapshot {
     status: Status,
-    past: Past,
+    seen: Seen,
+    /// Set by the server while its account lacks the latest events.
+    is_past_outdated: bool,
     renumbering: Option<Renumbering>,
     /// When the machine last had an input, by [`steady_now`](crate::clock::steady_now). It may have stalled since.
     taken: u64,
-    /// The time of day, in milliseconds since 1970.
-    now: i64,
+    /// The time of day.
+    now: UnixMicros,
+    /// When this daemon started. The browser tells daemons apart by it.
+    started: UnixMicros,
     /// Counts this daemon's copies.
     sequence: u64,
     /// The page's port, if it listens at all addresses, so that the other nodes' pages can be reached too.
@@ -69,16 +81,14 @@ struct Snapshot {
 }
 
 impl StatusPage {
-    /// `stored`: the moves that earlier daemons have recorded.
-    pub(super) fn new(stored: &[Record], clock: Clock) -> Self {
+    pub(super) fn new(history: HistoryView, clock: Clock) -> Self {
         let (sender, requests) = mpsc::channel(1);
-        let history = History::resume(stored, unix_millis());
-        Self { server: Server::new(Pages::new(sender)), requests, history, clock, copies: 0 }
+        let server = Server::new(Pages::new(sender, history));
+        Self { server, requests, sight: Sight::NONE, clock, started: time_of_day(), copies: 0 }
     }
 
     /// Follows a file that has become active.
-    pub(super) fn configure(&mut self, listen: Option<SocketAddr>, addresses: impl Iterator<Item = IpAddr>) {
-        self.history.keep_only(&addresses.collect());
+    pub(super) fn configure(&self, listen: Option<SocketAddr>) {
         self.server.listen(listen);
     }
 
@@ -102,15 +112,21 @@ impl StatusPage {
         let mut status = cluster.status(now);
         edits.add_to(&mut status);
         self.copies += 1;
-        let time_of_day = unix_millis();
         let _ = reply.send(Snapshot {
             status,
-            past: self.history.past(now, time_of_day),
+            seen: self.sight.seen(now),
+            is_past_outdated: false,
             renumbering: renumbering.filter(|change| change.from == cluster.address()),
             taken: self.clock.boot_time(now),
-            now: time_of_day,
+            now: time_of_day(),
+            started: self.started,
             sequence: self.copies,
             open_port: self.server.address().filter(|at| at.ip().is_unspecified()).map(|at| at.port()),
         });
     }
+}
+
+fn time_of_day() -> UnixMicros {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    UnixMicros(i64::try_from(since.as_micros()).unwrap_or(i64::MAX))
 }

@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use standin_cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
 
-use super::history::identity;
-use super::timeline::{Present, Timeline};
-use super::{Snapshot, viewer};
+use super::past::Past;
+use super::timeline::Present;
+use super::viewer;
 use crate::config::words::joined;
 use crate::report::{Tone, nodes};
 
@@ -17,7 +17,6 @@ pub(super) const SHOWN: usize = 50;
 pub(super) struct Row {
     pub(super) addresses: Vec<IpAddr>,
     pub(super) state: State,
-    pub(super) timeline: Timeline,
 }
 
 /// What a row says, apart from its history. The worst sorts first.
@@ -36,14 +35,14 @@ pub(super) struct State {
 }
 
 /// The worst first, and otherwise in the order of their addresses.
-pub(super) fn rows(Snapshot { status, past, now, .. }: &Snapshot) -> Vec<Row> {
+pub(super) fn rows(status: &Status, past: &Past) -> Vec<Row> {
     let groups = eligible_for_groups(status);
     let mut states: Vec<_> =
         status.addresses.iter().map(|one| (one.address, state(status, one, &groups))).collect();
     let merge = |states: &[(IpAddr, State)]| {
         let mut rows = BTreeMap::<_, Vec<usize>>::new();
         for (at, (address, state)) in states.iter().enumerate() {
-            rows.entry((past.events.get(address).map(identity), state)).or_default().push(at);
+            rows.entry((past.story_of(*address), state)).or_default().push(at);
         }
         Vec::from_iter(rows.into_values())
     };
@@ -53,10 +52,8 @@ pub(super) fn rows(Snapshot { status, past, now, .. }: &Snapshot) -> Vec<Row> {
         merged = merge(&states);
     }
     let row = |members: Vec<usize>| {
-        let (first, state) = states[members[0]].clone();
-        let events = past.events.get(&first).map_or(&[][..], |events| events);
-        let timeline = Timeline::new(events, state.present, past, *now);
-        Row { addresses: members.into_iter().map(|at| states[at].0).collect(), state, timeline }
+        let state = states[members[0]].1.clone();
+        Row { addresses: members.into_iter().map(|at| states[at].0).collect(), state }
     };
     let mut rows: Vec<_> = merged.into_iter().map(row).collect();
     rows.sort_by_key(|row| (row.state.tone, row.addresses[0]));
@@ -77,14 +74,18 @@ fn eligible_for_groups(status: &Status) -> BTreeMap<&String, Vec<u32>> {
     groups
 }
 
-fn state(status: &Status, one: &AddressStatus, groups: &BTreeMap<&String, Vec<u32>>) -> State {
-    let holder = one.node.and_then(|node| status.node(node));
-    let present = match (holder, &one.service_outage) {
+pub(super) fn present(status: &Status, address: &AddressStatus) -> Present {
+    let holder = address.node.and_then(|node| status.node(node));
+    match (holder, &address.service_outage) {
         (Some(holder), None) => Present::Served(holder.address),
         (Some(holder), Some(outage)) => Present::Unavailable(holder.address, outage.seconds),
         (None, _) if status.knows_holders() => Present::Unserved,
         (None, _) => Present::Unknown,
-    };
+    }
+}
+
+fn state(status: &Status, one: &AddressStatus, groups: &BTreeMap<&String, Vec<u32>>) -> State {
+    let present = present(status, one);
     let of_group = one.group.as_ref().and_then(|group| groups.get(group));
     let (mut standbys, mut obstacles) = (Vec::new(), Vec::new());
     for node in status.nodes.iter().filter(|node| !node.witness && Some(node.number) != one.assigned_to()) {

@@ -9,8 +9,11 @@ use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::past::{Past, PastCache};
+use super::sight::Seen;
 use super::{Snapshot, document, page_json, stable_json};
 use crate::clock::steady_now;
+use crate::daemon::cluster::history_store::HistoryView;
 use crate::os::mutex::lock;
 use crate::runtime::http::{self, Limits, Response, Site};
 
@@ -27,8 +30,9 @@ const JSON: &str = "application/json";
 #[derive(Debug)]
 pub(super) struct Pages {
     driver: mpsc::Sender<oneshot::Sender<Snapshot>>,
+    history: HistoryView,
     /// Held by the one client that asks the driver on behalf of all.
-    asking: tokio::sync::Mutex<()>,
+    asking: tokio::sync::Mutex<PastCache>,
     latest: Mutex<Option<Arc<Content>>>,
 }
 
@@ -36,6 +40,7 @@ pub(super) struct Pages {
 #[derive(Debug)]
 struct Content {
     snapshot: Snapshot,
+    past: Arc<Past>,
     page: OnceLock<Bytes>,
     stable: OnceLock<Bytes>,
 }
@@ -47,8 +52,8 @@ impl Content {
 }
 
 impl Pages {
-    pub(super) fn new(driver: mpsc::Sender<oneshot::Sender<Snapshot>>) -> Self {
-        Self { driver, asking: tokio::sync::Mutex::default(), latest: Mutex::default() }
+    pub(super) fn new(driver: mpsc::Sender<oneshot::Sender<Snapshot>>, history: HistoryView) -> Self {
+        Self { driver, history, asking: tokio::sync::Mutex::default(), latest: Mutex::default() }
     }
 
     fn younger_than(&self, limit: Duration) -> Option<Arc<Content>> {
@@ -56,24 +61,38 @@ impl Pages {
     }
 
     async fn refresh(&self) -> Option<()> {
-        let _turn = self.asking.lock().await;
+        let mut cache = self.asking.lock().await;
         if self.younger_than(COPIED_EVERY).is_none() {
+            // This may take a while, so the status is copied afterwards.
+            let history = self.history.current();
+            let past = cache.get(&history).await;
+
             let (reply, copy) = oneshot::channel();
             self.driver.send(reply).await.ok()?;
-            let snapshot = copy.await.ok()?;
+            let mut snapshot = copy.await.ok()?;
+            if !past.is_of(&history) {
+                snapshot.is_past_outdated = true;
+                snapshot.seen = Seen::Never;
+            }
+
             *lock(&self.latest) =
-                Some(Arc::new(Content { snapshot, page: OnceLock::new(), stable: OnceLock::new() }));
+                Some(Arc::new(Content { snapshot, past, page: OnceLock::new(), stable: OnceLock::new() }));
         }
         Some(())
     }
 
-    async fn json(&self, cache: fn(&Content) -> &OnceLock<Bytes>, build: fn(&Snapshot) -> Value) -> Response {
+    async fn json(
+        &self,
+        cache: fn(&Content) -> &OnceLock<Bytes>,
+        build: fn(&Snapshot, &Past) -> Value,
+    ) -> Response {
         let _ = timeout(COPY_WITHIN, self.refresh()).await;
         let Some(content) = self.younger_than(AGE_MAX) else {
             let body = r#"{"error":"the daemon has no current status: it is starting, or it hangs"}"#;
             return http::response(StatusCode::SERVICE_UNAVAILABLE, JSON, body.as_bytes());
         };
-        let object = cache(&content).get_or_init(|| format!("{}\n", build(&content.snapshot)).into());
+        let object =
+            cache(&content).get_or_init(|| format!("{}\n", build(&content.snapshot, &content.past)).into());
         // Only the age differs between clients, so it takes the place of the shared object's opening brace.
         let age = Bytes::from(format!("{{\"age_ms\":{},", content.age().as_millis()));
         http::response(StatusCode::OK, JSON, age.chain(object.slice(1..)))

@@ -8,8 +8,12 @@ use std::ops::Not;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use standin_cluster::{AddressStatus, HostName, Level, NodeStatus, Problem, Risk, Status, Warning};
+use standin_cluster::{
+    AddressStatus, HostName, Level, NodeStatus, Problem, Risk, Status, UnixMicros, Warning,
+};
 
+use super::past::Past;
+use super::timeline::Timeline;
 use super::{Snapshot, rows, viewer};
 use crate::report::verdict::Verdict;
 use crate::report::{OnDisk, is_paused, next_steps, nodes, risks, times, warnings};
@@ -82,20 +86,20 @@ struct PublicOutage {
     why: String,
 }
 
-pub(super) fn build(snapshot: &Snapshot) -> Value {
+pub(super) fn build(snapshot: &Snapshot, Past { account, .. }: &Past) -> Value {
     let status = &snapshot.status;
     let on_disk = OnDisk { reload_error: None, renumbering: snapshot.renumbering };
     let Verdict { level, sentence, .. } = Verdict::of(status);
     let risks = risks::all(status, viewer());
 
-    let mut since = BTreeMap::new();
-    for row in rows::rows(snapshot) {
-        since.extend(row.addresses.iter().filter_map(|address| Some((*address, row.timeline.since?))));
-    }
-    let addresses = status
-        .addresses
-        .iter()
-        .map(|address| public_address(status, address, since.get(&address.address).copied()));
+    let mut since_by_class = BTreeMap::new();
+    let addresses = status.addresses.iter().map(|address| {
+        let present = rows::present(status, address);
+        let since = since_by_class
+            .entry((account.class_of(address.address), present))
+            .or_insert_with(|| Timeline::new(account, address.address, present, snapshot).since);
+        public_address(status, address, since.map(|since| since.time))
+    });
 
     json!(PublicStatus {
         addresses: addresses.collect(),
@@ -134,7 +138,7 @@ fn public_node<'a>(status: &Status, node: &'a NodeStatus) -> PublicNode<'a> {
     }
 }
 
-fn public_address(status: &Status, address: &AddressStatus, since_millis: Option<i64>) -> PublicAddress {
+fn public_address(status: &Status, address: &AddressStatus, since: Option<UnixMicros>) -> PublicAddress {
     PublicAddress {
         address: address.address,
         eligible: address.eligible.clone(),
@@ -147,6 +151,6 @@ fn public_address(status: &Status, address: &AddressStatus, since_millis: Option
             seconds: outage.seconds,
             why: outage.why.to_string(),
         }),
-        since: since_millis.map(|millis| times::timestamp_of(millis * 1_000)),
+        since: since.map(|time| times::timestamp_of(time.0)),
     }
 }

@@ -1,119 +1,419 @@
-//! Timelines, rows and what stays private, from made-up histories.
+//! Timelines, downtimes, rows and what stays private, from made-up histories.
 
-use serde_json::json;
-use standin_cluster::{AddressStatus, Cause, MoveStage, NodeStatus};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
 
-use super::timeline::{Kind, Present, Timeline};
+use serde_json::{Value, json};
+use standin_cluster::{
+    AddressStatus, Attribution, Cause, CauseLabel, MissingService, MoveRecord, MoveStage, NodeStatus,
+    ServiceOutage, SharedHistory,
+};
+use standin_core::time::Duration;
+
+use super::past::{Past, PastCache};
+use super::timeline::{Present, Timeline};
 use super::*;
 use crate::report::{OnDisk, findings};
-use crate::runtime::moves_file::Move;
 
-const ADDRESS: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 10));
-/// The daemon's start, in seconds.
-const STARTED: i64 = 100;
+const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 10));
+/// The time of every snapshot. Like all times here, it is in seconds.
+const NOW: u64 = 10_000;
 
-fn at(time: i64) -> std::ops::Range<i64> {
-    time..time
+fn at(seconds: u64) -> UnixMicros {
+    UnixMicros(seconds.cast_signed() * 1_000_000)
 }
 
 fn host(number: u32) -> IpAddr {
     [10, 0, 0, number as u8 + 1].into()
 }
 
-fn record(from: Option<u32>, to: Option<u32>, down_seconds: Option<f64>, why: &str) -> Record {
-    let moved = Move { time: String::new(), address: ADDRESS, from, to, why: Cause::of_stored(why, None) };
-    Record { from_address: from.map(host), to_address: to.map(host), down_seconds, ..moved.into() }
+fn address(number: u32) -> IpAddr {
+    Ipv4Addr::from_bits(0x0a4e_0000 + number).into()
 }
 
-/// Records before the daemon's start count as stored. All times are in seconds.
-fn timeline(records: &[(i64, Record)], gaps: &[(i64, i64)], present: Present) -> Timeline {
-    let mut history = History::resume(&[], STARTED * 1_000);
-    for (time, record) in records {
-        history.add(record, at(time * 1_000), (*time >= STARTED).then_some(false));
+/// The history of node 0, in which each record continues the last one of its address.
+struct Story {
+    history: SharedHistory,
+    last: BTreeMap<IpAddr, MoveRecord>,
+    serial: u64,
+}
+
+impl Story {
+    /// Node 0 has taken these addresses at second 100.
+    fn begin(addresses: impl IntoIterator<Item = IpAddr>) -> Self {
+        let first = |address| MoveRecord {
+            unix_micros: at(100).0,
+            ended_micros: at(100).0,
+            address,
+            from: None,
+            from_address: None,
+            from_serial: None,
+            to: Some(0),
+            to_address: Some(host(0)),
+            to_serial: Some(1),
+            why: Cause::of_stored("node 0 can serve it", None),
+            cause: CauseLabel::NodeReady,
+            downtime: None,
+            at_most: false,
+            at_least: false,
+            had_quorum: true,
+            stage: MoveStage::Final,
+            is_move: false,
+            is_outage: false,
+        };
+        let mut story = Self { history: SharedHistory::new(host(0)), last: BTreeMap::new(), serial: 0 };
+        story.record(addresses.into_iter().map(first).collect());
+        story
     }
-    let mut past = history.past(Instant::START, 0);
-    past.gaps = gaps.iter().map(|(from, to)| from * 1_000..to * 1_000).collect();
-    Timeline::new(&past.events[&ADDRESS], present, &past, 200_000)
+
+    /// A failover that has not been recorded yet.
+    fn failover(&self, address: IpAddr, to: u32, began: u64, downtime: Duration) -> MoveRecord {
+        let last = &self.last[&address];
+        MoveRecord {
+            unix_micros: at(began).0,
+            ended_micros: at(began).0 + downtime.as_micros().cast_signed(),
+            from: last.to,
+            from_address: last.to_address,
+            from_serial: last.to_serial,
+            to: Some(to),
+            to_address: Some(host(to)),
+            to_serial: Some(self.serial + 1),
+            why: Cause::of_stored("its holder was lost", None),
+            cause: CauseLabel::Lost,
+            downtime: Some(downtime),
+            is_move: true,
+            ..last.clone()
+        }
+    }
+
+    fn fail_over(&mut self, address: IpAddr, to: u32, began: u64, seconds_down: u64) {
+        self.record(vec![self.failover(address, to, began, Duration::from_secs(seconds_down))]);
+    }
+
+    fn record(&mut self, records: Vec<MoveRecord>) {
+        self.serial += 1;
+        self.history.record(UnixMicros(records[0].ended_micros + 2_000_000), &records);
+        self.last.extend(records.into_iter().map(|record| (record.address, record)));
+    }
+
+    /// A status in which each address is where the history has left it.
+    fn status(&self) -> Status {
+        let mut status = three_nodes();
+        for (address, last) in &self.last {
+            let mut address = AddressStatus::new(*address);
+            address.node = last.to;
+            address.eligible = vec![0, 1, 2];
+            status.addresses.push(address);
+        }
+        status
+    }
+
+    fn past(&self) -> Past {
+        Past::new(Arc::new(self.history.clone()))
+    }
+
+    fn page(&self) -> Value {
+        page_json::build(&snapshot(self.status()), &self.past())
+    }
 }
 
-fn spans(timeline: &Timeline) -> Vec<(i64, i64, Kind)> {
-    timeline.spans.iter().map(|span| (span.time.start / 1_000, span.time.end / 1_000, span.kind)).collect()
+fn snapshot(status: Status) -> Snapshot {
+    Snapshot {
+        status,
+        seen: Seen::For(Duration::from_secs(1_000)),
+        is_past_outdated: false,
+        renumbering: None,
+        taken: 0,
+        now: at(NOW),
+        started: at(0),
+        sequence: 1,
+        open_port: None,
+    }
+}
+
+/// Each span of a row, such as `down 150-152`.
+fn spans(row: &Value) -> Vec<String> {
+    let describe = |span: &Value| {
+        let [from, to] = ["from", "to"].map(|end| span[end].as_i64().unwrap() / 1_000);
+        format!("{} {from}-{to}", span["kind"].as_str().unwrap())
+    };
+    row["spans"].as_array().unwrap().iter().map(describe).collect()
+}
+
+/// A row's downtime in the whole history.
+fn total(row: &Value) -> &Value {
+    &row["totals"]["0"]["downtime"]
+}
+
+fn figure(kind: &str, seconds: u64) -> Value {
+    json!({ "kind": kind, "micros": seconds * 1_000_000 })
+}
+
+fn one_failover() -> Story {
+    let mut story = Story::begin([ADDRESS]);
+    story.fail_over(ADDRESS, 1, 150, 2);
+    story
 }
 
 #[test]
-fn a_restarted_node_does_not_claim_the_time_in_which_it_was_off() {
-    let records = [
-        (10, record(None, Some(1), None, "node 1 can serve it")),
-        (50, record(Some(1), Some(0), Some(2.0), "node 1 was lost")),
-        (103, record(Some(0), Some(1), None, "moved while the daemon on this node was not running")),
-    ];
-    let moved = timeline(&records, &[(100, 101)], Present::Served(host(1)));
-    assert_eq!(spans(&moved), [(10, 50, Kind::Earlier), (50, 52, Kind::Down), (103, 200, Kind::Served)]);
-    assert_eq!((moved.since, moved.at_least), (Some(103_000), true));
-    let stayed = timeline(&records[..2], &[(100, 101)], Present::Served(host(0)));
-    assert_eq!(spans(&stayed)[2..], [(101, 200, Kind::Served)]);
-    let not_yet_recorded = timeline(&records[..2], &[], Present::Served(host(1)));
-    assert_eq!((spans(&not_yet_recorded).len(), not_yet_recorded.since), (2, None));
+fn a_failover_is_drawn_counted_and_listed() {
+    let page = one_failover().page();
+
+    let row = &page["rows"][0];
+    assert_eq!(spans(row), ["served 100-150", "down 150-152", "served 152-10000"]);
+    assert_eq!(*total(row), figure("exact", 2));
+    assert_eq!(row["since"], 152_000);
+    assert_eq!(page["moves"].as_array().unwrap().len(), 1);
+    assert_eq!(page["moves"][0]["downtime"], figure("exact", 2));
 }
 
 #[test]
-fn time_without_a_quorum_is_unknown_and_an_outage_counts_once() {
-    let lost_sight = Record { stage: MoveStage::Provisional, ..record(Some(0), None, None, "no quorum") };
-    let records = [
-        (101, record(None, Some(0), None, "node 0 can serve it")),
-        (130, record(Some(0), None, None, "node 0 was unhealthy")),
-        (140, record(None, Some(0), Some(10.0), "node 0 can serve it")),
-        (180, lost_sight),
-    ];
-    let timeline = timeline(&records, &[(110, 120)], Present::Unknown);
-    let expected = [
-        (101, 110, Kind::Served),
-        (120, 130, Kind::Served),
-        (130, 140, Kind::Down),
-        (140, 180, Kind::Served),
-    ];
-    assert_eq!((spans(&timeline), timeline.since), (expected.into(), None));
+fn each_period_has_its_own_total() {
+    let page = one_failover().page();
+
+    let totals = &page["rows"][0]["totals"];
+    assert_eq!(totals["60"]["downtime"], json!({ "kind": "none" }));
+    assert_eq!(totals["1440"]["downtime"], figure("exact", 2));
+}
+
+#[test]
+fn every_button_has_a_period() {
+    let buttons = include_str!("page.html").split("data-minutes=\"").skip(1);
+
+    let minutes = buttons.map(|button| button.split('"').next().unwrap().parse::<u64>().unwrap());
+    assert_eq!(Vec::from_iter(minutes), downtime::PERIODS);
+}
+
+#[test]
+fn the_totals_are_those_of_the_account() {
+    let mut story = one_failover();
+    let bounded = story.failover(ADDRESS, 2, NOW - 905, Duration::from_secs(10));
+    story.record(vec![MoveRecord { at_most: true, ..bounded }]);
+    story.fail_over(ADDRESS, 0, NOW - 100, 3);
+    let account = story.history.account();
+
+    let timeline = Timeline::new(&account, ADDRESS, Present::Served(host(0)), &snapshot(story.status()));
+    let totals = downtime::Total::of_periods(&timeline, None, at(NOW));
+
+    for (total, start) in [(totals[0], NOW - 900), (totals[1], NOW - 3_600), (totals[2], 0)] {
+        assert_eq!(total.downtime, account.downtime_of(ADDRESS, at(start)..at(NOW)));
+    }
+    assert_eq!(story.page()["rows"][0]["totals"]["15"]["downtime"], figure("at_most", 8));
+}
+
+#[test]
+fn after_a_crash_of_all_hosts_their_absence_is_unknown_and_the_downtime_a_lower_bound() {
+    let mut story = one_failover();
+    // The history distrusts the last three seconds of a daemon, whose events may not have been recorded.
+    story.history = SharedHistory::resume(host(0), story.history.stored(), Some(at(503)));
+    let after_start = story.failover(ADDRESS, 0, 523, Duration::from_secs(1));
+    story.record(vec![MoveRecord {
+        from_serial: None,
+        why: Cause::UnservedAtStart,
+        at_least: true,
+        had_quorum: false,
+        ..after_start
+    }]);
+
+    let page = story.page();
+
+    let row = &page["rows"][0];
+    assert_eq!(spans(row)[2..], ["served 152-500", "unknown 500-523", "down 523-524", "served 524-10000"]);
+    assert_eq!(row["spans"][4]["downtime"], figure("at_least", 1));
+    assert_eq!(*total(row), figure("at_least", 3));
+    assert_eq!(page["moves"][0]["downtime"], figure("at_least", 1));
+    assert_eq!(page["moves"][0]["unobserved"], json!([500_000, 523_000]));
+}
+
+fn lasting_outage() -> Story {
+    let mut story = Story::begin([ADDRESS]);
+    let lost = story.failover(ADDRESS, 0, NOW - 40, Duration::from_secs(2));
+    story.record(vec![MoveRecord { to: None, to_address: None, to_serial: None, downtime: None, ..lost }]);
+    story
+}
+
+#[test]
+fn the_outage_of_a_removed_address_is_not_ongoing() {
+    let page = page_json::build(&snapshot(three_nodes()), &lasting_outage().past());
+
+    assert_eq!(page["moves"][0]["downtime"]["kind"], "unknown");
+}
+
+#[test]
+fn an_outage_counts_while_it_lasts() {
+    let story = lasting_outage();
+
+    let page = story.page();
+
+    assert_eq!(spans(&page["rows"][0]), ["served 100-9960", "down 9960-10000"]);
+    assert_eq!(total(&page["rows"][0])["micros"], 40_000_000);
+    assert_eq!(page["rows"][0]["since"], 9_960_000);
+    assert_eq!(page["moves"][0]["downtime"]["kind"], "ongoing");
+}
+
+/// The row of [`one_failover`] in another situation.
+fn row_when(change: impl FnOnce(&mut Snapshot)) -> Value {
+    let story = one_failover();
+    let mut snapshot = snapshot(story.status());
+    change(&mut snapshot);
+    page_json::build(&snapshot, &story.past())["rows"][0].take()
+}
+
+#[test]
+fn a_node_without_a_quorum_extends_the_last_state_only_while_it_had_one() {
+    let row = row_when(|snapshot| {
+        snapshot.seen = Seen::Ago(Duration::from_secs(60));
+        snapshot.status.majority = Some(false);
+        snapshot.status.nodes[1].up = false;
+        snapshot.status.addresses[0].node = None;
+    });
+
+    assert_eq!(spans(&row)[2..], ["served 152-9938", "unknown 9938-10000"]);
+    assert_eq!(*total(&row), figure("at_least", 2));
+    assert_eq!(row["since"], Value::Null);
+}
+
+#[test]
+fn a_node_that_has_just_started_does_not_extend_the_last_state() {
+    let row = row_when(|snapshot| snapshot.seen = Seen::Never);
+
+    assert_eq!(spans(&row)[2..], ["unknown 152-10000"]);
+}
+
+#[test]
+fn a_move_that_is_not_recorded_yet_leaves_the_last_seconds_unknown() {
+    let row = row_when(|snapshot| snapshot.status.addresses[0].node = Some(2));
+
+    assert_eq!(spans(&row)[2..], ["served 152-9998", "unknown 9998-10000"]);
+    assert_eq!(row["since"], Value::Null);
+}
+
+#[test]
+fn a_clock_that_is_behind_the_history_claims_no_time_without_downtime() {
+    let row = row_when(|snapshot| snapshot.now = at(140));
+
+    assert_eq!(total(&row)["kind"], "unknown");
 }
 
 #[test]
 fn a_dead_service_is_downtime_although_its_host_has_the_address() {
-    let records = [(101, record(None, Some(0), None, "node 0 can serve it"))];
-    // The move to the second host is recorded only once the service is up there.
-    for holder in [0, 1] {
-        let timeline = timeline(&records, &[], Present::Unavailable(host(holder), 30));
-        assert_eq!(spans(&timeline), [(101, 170, Kind::Served), (170, 200, Kind::Down)]);
+    // The move to another host is recorded only once the service is up there.
+    for holder in [1, 2] {
+        let row = row_when(|snapshot| {
+            let why = MissingService::CheckDown("db".into());
+            snapshot.status.addresses[0].node = Some(holder);
+            snapshot.status.addresses[0].service_outage =
+                Some(ServiceOutage { why, failed: true, seconds: 30 });
+        });
+
+        assert_eq!(spans(&row)[2..], ["served 152-9969", "unknown 9969-9970", "down 9970-10000"]);
+        assert_eq!(*total(&row), figure("at_least", 32));
     }
 }
 
 #[test]
-fn unknown_downtime_stays_unknown_and_a_step_of_the_clock_adds_no_time() {
-    let mut history = History::resume(&[], 0);
-    history.follow_clock(0);
-    history.add(&record(None, Some(0), None, "node 0 can serve it"), at(1_000), Some(false));
-    history.add(&record(Some(0), Some(1), None, "node 0 was lost"), 5_000..8_000, Some(false));
-    history.follow_clock(100_000_000);
-    let mut past = history.past(Instant::START, 0);
-    past.gaps.clear();
-    let timeline = Timeline::new(&past.events[&ADDRESS], Present::Served(host(1)), &past, 110_000);
-    assert_eq!(
-        (spans(&timeline), timeline.at_least),
-        (vec![(101, 105, Kind::Served), (108, 110, Kind::Served)], true)
-    );
+fn a_row_past_the_fiftieth_has_its_whole_downtime_and_marks_what_is_not_drawn() {
+    let mut story = Story::begin((0..60).map(address));
+    for number in 0..59 {
+        story.fail_over(address(number), 1, 200 + 10 * u64::from(number), 1);
+    }
+    for round in 1..=150 {
+        story.fail_over(address(59), round % 2, 1_000 + 10 * u64::from(round), 2);
+    }
+
+    let page = story.page();
+
+    let row = &page["rows"][59];
+    assert_eq!(row["addresses"], json!([address(59)]));
+    assert_eq!(*total(row), figure("exact", 300));
+    assert_eq!(spans(row)[..2], ["omitted 100-1510", "down 1510-1512"]);
 }
 
 #[test]
-fn a_stall_and_a_lapse_of_the_lease_are_gaps() {
-    let (mut history, at) = (History::resume(&[], 0), |seconds: u64| Instant(seconds * 1_000_000));
-    for (now, lease_end) in [(1, Some(99)), (2, Some(99)), (9, Some(99)), (10, None), (13, Some(99))] {
-        history.follow_lease(at(now), lease_end.map(at));
+fn a_quiet_address_keeps_its_present_state_when_another_fills_the_history() {
+    let mut story = Story::begin([address(0), address(1)]);
+    for round in 1..=1_100 {
+        story.fail_over(address(1), round % 2, 1_000 + 5 * u64::from(round), 1);
     }
-    let lengths: Vec<_> = history.past(at(14), 0).gaps.iter().map(|gap| gap.end - gap.start).collect();
-    assert_eq!(lengths, [1_000, 5_000, 3_000]);
+
+    let page = story.page();
+
+    assert!(page["complete_since"].is_i64());
+    assert!(page["rows"][0]["since"].is_i64(), "{}", page["rows"][0]);
 }
 
-fn snapshot(status: Status, history: &History) -> Snapshot {
-    let past = history.past(Instant::START, 0);
-    Snapshot { status, past, renumbering: None, taken: 0, now: 200_000, sequence: 1, open_port: None }
+#[test]
+fn thousands_of_addresses_share_a_few_rows_and_all_have_a_history() {
+    let mut story = Story::begin((0..5_000).map(address));
+    let failover = |number: u32| {
+        let downtime = Duration::from_millis(500 + u64::from(number / 1_000) * 100);
+        story.failover(address(number), 1 + number % 2, 150, downtime)
+    };
+    story.record((0..5_000).map(failover).collect());
+    let mut status = story.status();
+    for (number, address) in status.addresses.iter_mut().enumerate() {
+        address.group = Some(number.to_string());
+    }
+    status.addresses[4_999].node = None;
+    let snapshot = snapshot(status);
+
+    let page = page_json::build(&snapshot, &story.past());
+    let stable = stable_json::build(&snapshot, &story.past());
+
+    let sizes = page["rows"].as_array().unwrap().iter().map(|row| row["addresses"].as_array().unwrap().len());
+    assert_eq!(Vec::from_iter(sizes), [1, 2_500, 2_499], "the worst comes first");
+    assert_eq!(*total(&page["rows"][1]), json!({ "kind": "at_most", "micros": 900_000 }));
+    assert_eq!(page["moves"].as_array().unwrap().len(), 2);
+    assert!(page.to_string().len() < 100_000);
+
+    let addresses = stable["addresses"].as_array().unwrap();
+    assert_eq!(addresses.iter().filter(|address| address["since"].is_string()).count(), 4_999);
+}
+
+#[test]
+#[ignore = "slow: 5,000 addresses with a full history each"]
+fn slow_the_answer_stays_small_if_no_two_of_five_thousand_addresses_have_the_same_history() {
+    let mut story = Story::begin((0..5_000).map(address));
+    for round in 0..300 {
+        // The addresses with one bit set leave their node, in up to three events.
+        let moving = (0..5_000_u32).filter(|number| (number >> (round % 13)) & 1 == 1).map(address);
+        let failover = |address| {
+            let to = (story.last[&address].to.unwrap() + 1) % 3;
+            story.failover(address, to, 200 + 10 * round, Duration::from_secs(1))
+        };
+        story.record(moving.map(failover).collect());
+    }
+    let snapshot = snapshot(story.status());
+
+    let start = std::time::Instant::now();
+    let past = story.past();
+    let derived = start.elapsed();
+    let body = page_json::build(&snapshot, &past).to_string();
+    println!("account: {derived:.1?}; page: {:.1?}, {} bytes", start.elapsed() - derived, body.len());
+
+    assert_eq!(rows::rows(&snapshot.status, &past).len(), 5_000);
+    assert!(body.len() < 8_000_000);
+}
+
+#[tokio::test]
+async fn the_account_is_derived_again_only_after_a_change() {
+    let mut story = one_failover();
+    let mut cache = PastCache::default();
+    let mut past_of = async |history: &Arc<SharedHistory>| loop {
+        let past = cache.get(history).await;
+        if past.is_of(history) {
+            return past;
+        }
+    };
+
+    let history = Arc::new(story.history.clone());
+    let first = past_of(&history).await;
+    assert!(Arc::ptr_eq(&first, &past_of(&history).await));
+
+    story.fail_over(ADDRESS, 2, 300, 1);
+    let second = past_of(&Arc::new(story.history)).await;
+    assert_eq!(second.account.events().len(), first.account.events().len() + 1);
 }
 
 fn three_nodes() -> Status {
@@ -122,31 +422,6 @@ fn three_nodes() -> Status {
     status.nodes.extend((0..3).map(|number| NodeStatus::new(number, host(number))));
     status.nodes.iter_mut().for_each(|node| node.up = true);
     status
-}
-
-#[test]
-fn thousands_of_addresses_share_a_few_rows_and_all_have_a_history() {
-    let (mut status, mut history) = (three_nodes(), History::resume(&[], STARTED * 1_000));
-    for number in 0..5_000_u32 {
-        let mut one = AddressStatus::new(std::net::Ipv4Addr::from_bits(0x0a4e_0000 + number).into());
-        (one.node, one.eligible, one.group) = (Some(number % 2), vec![0, 1], Some(number.to_string()));
-        let mut moved = record(Some(2), one.node, Some(0.4 + f64::from(number) / 1e4), "node 2 was lost");
-        moved.moved.address = one.address;
-        history.add(&moved, at(150_000 + i64::from(number / 10)), Some(false));
-        status.addresses.push(one);
-    }
-    status.addresses[4_999].node = None;
-    let snapshot = snapshot(status, &history);
-    let page = page_json::build(&snapshot);
-    let sizes = page["rows"].as_array().unwrap().iter().map(|row| row["addresses"].as_array().unwrap().len());
-    assert_eq!(Vec::from_iter(sizes), [1, 2_500, 2_499], "the worst comes first");
-    assert_eq!((page["moves"].as_array().unwrap().len(), &page["moves"][0]["downtime"]), (2, &json!(900)));
-    assert!(page.to_string().len() < 100_000);
-    let stable = stable_json::build(&snapshot);
-    assert_eq!(
-        stable["addresses"].as_array().unwrap().iter().filter(|one| one["since"].is_string()).count(),
-        4_999
-    );
 }
 
 const FAILURE: &str = "exited with status 1: SECRET";
@@ -201,26 +476,42 @@ fn status_with_secrets() -> Status {
 
 #[test]
 fn a_secret_in_any_private_text_reaches_no_route() {
-    let mut history = History::resume(&[], 0);
-    let reasons = [
-        format!("node 1 was unhealthy: check db is down: {FAILURE}"),
-        format!("node 1 could not claim {ADDRESS}: SECRET"),
+    let by = Attribution::new("SECRET", "SECRET");
+    let by_hand = || Box::new(Cause::of_stored("moved by hand", None));
+    let causes = [
+        Cause::of_stored(&format!("node 1 was unhealthy: check db is down: {FAILURE}"), None),
+        Cause::of_stored(&format!("node 1 could not claim {ADDRESS}: SECRET"), None),
+        Cause::Ordered { by: by.clone(), cause: by_hand() },
+        Cause::Ordered { by: Attribution::of_drill("SECRET"), cause: by_hand() },
     ];
-    for (time, why) in [0, 5_000].into_iter().zip(reasons) {
-        history.add(&record(Some(1), Some(0), Some(1.0), &why), at(time), Some(false));
+    let mut story = Story::begin([ADDRESS]);
+    for (round, why) in (1..).zip(causes) {
+        let failover = story.failover(ADDRESS, round % 2, 200 * u64::from(round), Duration::from_secs(1));
+        story.record(vec![MoveRecord { why, ..failover }]);
     }
+    assert_eq!(story.page()["moves"].as_array().unwrap().len(), 4);
 
     // Beacons are reported only while all nodes are up, and a wrong key only of a lost node.
     for is_lost in [false, true] {
         let mut status = status_with_secrets();
         status.nodes[2].up = !is_lost;
         status.nodes[2].problems.extend(is_lost.then_some(standin_cluster::Problem::Lost));
+        status.nodes[0].problems.push(standin_cluster::Problem::Drained { seconds_left: None });
+        status.nodes[0].drained_by = Some(by.clone());
+        status.addresses[0].moved_by_hand = true;
+        status.addresses[0].moved_by = Some(by.clone());
+        status.warnings.push(standin_cluster::Warning::Paused {
+            by: None,
+            seconds_since: 1,
+            seconds_left: None,
+        });
+        status.paused_by = Some(by.clone());
         let for_operator = findings::lines(&status, &OnDisk::default(), Reader::OPERATOR);
         assert!(for_operator.iter().any(|line| line.text.contains("SECRET")));
 
-        let snapshot = snapshot(status, &history);
+        let snapshot = snapshot(status);
         for build in [page_json::build, stable_json::build] {
-            let body = build(&snapshot).to_string();
+            let body = build(&snapshot, &story.past()).to_string();
             assert!(!body.contains("SECRET"), "{body}");
             assert!(!body.contains(standin_cluster::WITHHELD), "{body}");
         }
@@ -229,17 +520,17 @@ fn a_secret_in_any_private_text_reaches_no_route() {
 
 #[test]
 fn the_routes_say_how_a_check_has_ended() {
-    let snapshot = snapshot(status_with_secrets(), &History::resume(&[], 0));
+    let snapshot = snapshot(status_with_secrets());
 
     for build in [page_json::build, stable_json::build] {
-        let body = build(&snapshot).to_string();
+        let body = build(&snapshot, &one_failover().past()).to_string();
         assert!(body.contains("check db is down: exited with status 1"), "{body}");
     }
 }
 
 #[test]
 fn the_number_of_risks_does_not_tell_whether_private_causes_differ() {
-    let body = stable_json::build(&snapshot(status_with_secrets(), &History::resume(&[], 0)));
+    let body = stable_json::build(&snapshot(status_with_secrets()), &one_failover().past());
 
     let kinds = body["risk_kinds"].as_array().unwrap();
     assert_eq!(kinds.iter().filter(|kind| *kind == "cannot_restart").count(), 1);

@@ -2,7 +2,7 @@
 // The timelines. All their times are the daemon's, so the browser's clock may be wrong.
 
 /** @typedef {{from: number, to: number}} Period */
-/** @typedef {Period & {kind: "served" | "earlier" | "down" | "planned", host: ?Host, at_most: boolean}} Span */
+/** @typedef {Period & {kind: "served" | "down" | "planned" | "unknown" | "omitted", host?: Host, downtime?: Figure}} Span */
 
 const TICK_STEPS = [
   ...[10, 30].map((count) => count * SECOND),
@@ -48,36 +48,37 @@ function within(spans, period) {
  */
 function describeSpan(span, now) {
   const from = moment(span.from, now);
-  if (!span.host) {
-    return `${span.kind === "planned" ? "planned move" : "down"} at ${from} for ${downtime(span.to - span.from, span.at_most)}`;
+  const period = `from ${from} to ${span.to === now ? "now" : moment(span.to, now)}`;
+  switch (span.kind) {
+    case "served":
+      return `${span.host.name} ${period}`;
+    case "unknown":
+      return `unknown ${period}`;
+    case "omitted":
+      return `not drawn ${period}, but counted in the downtime: see standin why`;
+    default:
+      return `${span.kind === "planned" ? "planned move" : "down"} at ${from}, downtime ${downtime(span.downtime)}`;
   }
-  const served = `${span.host.name} from ${from} to ${span.to === now ? "now" : moment(span.to, now)}`;
-  return span.kind === "earlier" ? `${served}, as recorded before a restart of this daemon` : served;
 }
 
 /**
  * The hatched background shows wherever no span is: that time is unknown.
  * @param {Span[]} spans
  * @param {Period} period
+ * @param {?string} drawnFor The address whose times these are, if those of others in its row differ.
  */
-function timeline(spans, period) {
+function timeline(spans, period, drawnFor) {
   const bars = spans.map((span) => {
     const width = percent(span.to, period) - percent(span.from, period);
-    const bar = element("span", span.kind, span.host && width > 2.2 * span.host.name.length && span.host.name);
-    bar.title = describeSpan(span, period.to);
+    const label = span.kind === "omitted" ? "not drawn" : span.host?.name;
+    const bar = element("span", span.kind, label && width > 2.2 * label.length && label);
+    bar.title = (drawnFor ? `${drawnFor}: ` : "") + describeSpan(span, period.to);
     bar.style.left = `${percent(span.from, period)}%`;
     bar.style.width = `${width}%`;
     return span.host ? inColourOf(bar, span.host) : bar;
   });
   const line = element("div", "timeline", bars);
   line.setAttribute("role", "img");
-  line.setAttribute("aria-label", [...bars.slice(-10).map((bar) => bar.title), "other times are unknown"].join("; "));
+  line.setAttribute("aria-label", bars.slice(-10).map((bar) => bar.title).join("; ") || "unknown");
   return line;
-}
-
-/** @param {Span[]} spans */
-function totalDowntime(spans) {
-  const down = spans.filter((span) => !span.host);
-  if (down.length === 0) return spans.length > 0 ? "none seen" : "unknown";
-  return downtime(down.reduce((sum, span) => sum + span.to - span.from, 0), down.some((span) => span.at_most));
 }

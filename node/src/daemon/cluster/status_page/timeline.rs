@@ -1,149 +1,145 @@
-//! Who served an address when. Time that no span covers is unknown.
+//! Who served an address when: the [`Account`]'s spans, joined with the present state, which the history learns only later.
 
 use std::net::IpAddr;
 use std::ops::Range;
-use std::sync::Arc;
 
-use serde::Serialize;
-use standin_cluster::MoveStage;
+use standin_cluster::{Account, AddressSpan, SpanState, UnixMicros};
+use standin_core::time::Duration;
 
-use super::history::{Event, Past, RECORDED_AFTER};
+use super::Snapshot;
+use super::sight::Seen;
 
-/// The machine cannot tell a shorter downtime from none.
-const RESOLUTION: i64 = 100;
+/// The machine records a move so long after it, when its reason is certain.
+const RECORDED_AFTER: Duration = Duration::from_secs(2);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum Kind {
-    /// This daemon has seen the host serve it.
-    Served,
-    /// Earlier daemons have recorded its move to the host, and away again. Whether they ran all that time is not stored.
-    Earlier,
-    Down,
-    /// The downtime of a move that no failure has forced.
-    Planned,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Span {
-    pub(super) time: Range<i64>,
-    pub(super) kind: Kind,
-    pub(super) host: Option<IpAddr>,
-    /// The downtime may have been shorter.
-    pub(super) at_most: bool,
-}
-
-/// The state of an address now, which the history learns only later.
+/// The state of an address now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Present {
     Served(IpAddr),
-    /// The host has it, but its service has been missing for so many seconds.
+    /// The host has it, but its service has been missing for so many whole seconds.
     Unavailable(IpAddr, u32),
     Unserved,
     Unknown,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct Timeline {
-    pub(super) spans: Vec<Span>,
-    /// Since when this daemon has seen the present state without a gap.
-    pub(super) since: Option<i64>,
-    /// The state may be older than that.
+impl Present {
+    /// Whether the state in which the history ends still holds.
+    fn confirms(self, state: SpanState) -> bool {
+        match self {
+            Self::Served(host) => state == SpanState::Served(host),
+            Self::Unavailable(..) | Self::Unserved => matches!(state, SpanState::Down { .. }),
+            Self::Unknown => false,
+        }
+    }
+}
+
+/// Since when an address has been in its present state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Since {
+    pub(super) time: UnixMicros,
+    /// Nobody has observed the time before, so the state may be older.
     pub(super) at_least: bool,
 }
 
+#[derive(Debug)]
+pub(super) struct Timeline {
+    /// Ascending and without gaps, until now. Empty if nothing is known.
+    pub(super) spans: Vec<AddressSpan>,
+    pub(super) since: Option<Since>,
+    /// The spans begin with the address's first placement, so no time before them is missing.
+    pub(super) is_whole: bool,
+}
+
 impl Timeline {
-    pub(super) fn new(events: &[Arc<Event>], present: Present, past: &Past, now: i64) -> Self {
-        let mut timeline = Self::default();
-        let mut previous: Option<&Event> = None;
-        for event in events {
-            if let Some(previous) =
-                previous.filter(|previous| !previous.is_stored() || event.what.is_observed)
-            {
-                timeline.add_state_after(previous, event.began(), past);
-                if event.is_stored() && event.what.from == previous.what.to {
-                    timeline.add_earlier_state(previous, event.began());
-                }
+    pub(super) fn new(account: &Account, address: IpAddr, present: Present, snapshot: &Snapshot) -> Self {
+        let now = snapshot.now;
+        let first = account.events_of(address).next();
+        let is_whole = account.complete_since().is_none()
+            && first.is_some_and(|event| event.from.is_none() && !event.is_found);
+        let mut timeline = Self { spans: account.spans_of(address, now), since: None, is_whole };
+
+        // Another node's clock may be ahead, and the spans then lack its latest events.
+        let latest = account.events_of(address).next_back();
+        let is_ahead = latest.is_some_and(|event| event.ended.unwrap_or(event.began) > now);
+        let seen_from = match snapshot.seen {
+            Seen::For(length) if !is_ahead => before(now, length),
+            Seen::Ago(length) if !is_ahead => {
+                timeline.end_last_state(Some(before(now, length + RECORDED_AFTER)), now);
+                return timeline;
             }
-            // After an event without a holder, the downtime has its span already.
-            let follows_outage = previous.is_some_and(|previous| holder_after(previous) == Some(None));
-            if event.what.from.is_some() || !follows_outage {
-                timeline.spans.extend(downtime_of(event));
+            Seen::For(_) | Seen::Ago(_) | Seen::Never => {
+                timeline.end_last_state(None, now);
+                return timeline;
             }
-            previous = Some(event);
+        };
+
+        if timeline.spans.is_empty()
+            && let Present::Served(host) = present
+            && let Some(complete_since) = account.complete_since()
+        {
+            // The events of other addresses have displaced all of its own.
+            timeline.push(seen_from.max(complete_since)..now, SpanState::Served(host));
         }
-        if let Some(last) = previous {
-            timeline.add_present(last, present, past, now);
+
+        if !timeline.spans.last().is_some_and(|last| present.confirms(last.state)) {
+            let Present::Unavailable(_, seconds) = present else {
+                // Only a known state is about to be recorded.
+                let confirmed = (present != Present::Unknown).then(|| before(now, RECORDED_AFTER));
+                timeline.end_last_state(confirmed, now);
+                return timeline;
+            };
+            timeline.add_service_outage(Duration::from_secs(seconds.into()), seen_from, now);
         }
+
+        timeline.since = timeline.start_of_last_state();
         timeline
     }
 
-    /// Adds the state that an event has led to, for the time in which this daemon could see it.
-    fn add_state_after(&mut self, event: &Event, until: i64, past: &Past) {
-        let Some(host) = holder_after(event) else { return };
-        let kind = if host.is_some() { Kind::Served } else { Kind::Down };
-        let mut from = end_of(event).max(past.started);
-        for gap in past.gaps.iter().cloned().chain(std::iter::once(until..until)) {
-            let time = from..gap.start.min(until);
-            if !time.is_empty() {
-                self.spans.push(Span { time, kind, host, at_most: host.is_none() && event.what.at_most });
-            }
-            from = from.max(gap.end);
-        }
+    fn start_of_last_state(&self) -> Option<Since> {
+        let mut states = self.spans.chunk_by(is_one_outage).rev();
+        let time = states.next()?[0].time.start;
+        let at_least = states.next().map_or(!self.is_whole, |spans| spans[0].state == SpanState::Unobserved);
+        Some(Since { time, at_least })
     }
 
-    fn add_earlier_state(&mut self, event: &Event, until: i64) {
-        let time = end_of(event)..until;
-        if let Some(host) = holder_after(event).filter(|_| !time.is_empty()) {
-            let kind = if host.is_some() { Kind::Earlier } else { Kind::Down };
-            self.spans.push(Span { time, kind, host, at_most: host.is_none() });
-        }
+    /// The holder records such an outage only when it has ended.
+    fn add_service_outage(&mut self, length: Duration, seen_from: UnixMicros, now: UnixMicros) {
+        // The length is rounded down to whole seconds.
+        let available = before(now, length + Duration::from_secs(1));
+        let last_start = self.spans.last().map_or(seen_from, |last| last.time.start);
+        let down_from = before(now, length).max(last_start);
+
+        self.end_last_state((available >= seen_from).then_some(available), down_from);
+        let state = SpanState::Down { is_planned: false, at_most: false };
+        self.spans.push(AddressSpan { time: down_from..now, state });
     }
 
-    fn add_present(&mut self, last: &Event, present: Present, past: &Past, now: i64) {
-        let (holder, until) = match present {
-            Present::Served(host) => (Some(Some(host)), now),
-            Present::Unavailable(host, seconds) => (Some(Some(host)), now - i64::from(seconds) * 1_000),
-            Present::Unserved => (Some(None), now),
-            Present::Unknown => (None, now),
-        };
-        let (is_recorded, is_unavailable) =
-            (holder == holder_after(last), matches!(present, Present::Unavailable(..)));
-        if is_recorded {
-            self.add_state_after(last, until, past);
-        } else if !last.is_stored() {
-            // The machine records a move once the service is up. After a restart, the stored holder has never been seen.
-            self.add_state_after(last, if is_unavailable { until } else { now - RECORDED_AFTER }, past);
-        }
-        if is_unavailable {
-            let seen_from = past.gaps.back().map_or(past.started, |gap| gap.end).max(end_of(last));
-            self.spans.push(Span {
-                time: until.max(seen_from).min(now)..now,
-                kind: Kind::Down,
-                host: None,
-                at_most: false,
-            });
-            (self.since, self.at_least) = (Some(until.max(seen_from)), until < seen_from);
-        } else if let Some(span) = self.spans.last().filter(|span| span.time.end == now) {
-            self.since = Some(span.time.start);
-            self.at_least = span.time.start != end_of(last) || !last.what.is_observed || last.unseen_for > 0;
+    /// Lets the history's last state hold only until `confirmed`, if at all. From then to `until`, the state is unknown.
+    fn end_last_state(&mut self, confirmed: Option<UnixMicros>, until: UnixMicros) {
+        let Some(AddressSpan { time, state }) = self.spans.pop() else { return };
+        let end = confirmed.map_or(time.start, |confirmed| confirmed.max(time.start));
+
+        self.push(time.start..end, state);
+        self.push(end..until, SpanState::Unobserved);
+    }
+
+    fn push(&mut self, time: Range<UnixMicros>, state: SpanState) {
+        if let Some(last) = self.spans.last_mut()
+            && last.state == state
+        {
+            last.time.end = time.end;
+        } else if !time.is_empty() {
+            self.spans.push(AddressSpan { time, state });
         }
     }
 }
 
-/// The host that has the addresses after an event, or that none has; none if that is unknown.
-#[expect(clippy::option_option, reason = "having no holder differs from an unknown holder")]
-fn holder_after(event: &Event) -> Option<Option<IpAddr>> {
-    (event.what.stage != MoveStage::Provisional).then_some(event.what.to)
+/// Whether two spans that follow each other are parts of one outage, of which one may be only a bound.
+pub(super) const fn is_one_outage(first: &AddressSpan, second: &AddressSpan) -> bool {
+    matches!((first.state, second.state), (SpanState::Down { .. }, SpanState::Down { .. }))
 }
 
-/// An event without a former holder is dated at the arrival of the address, and any other at its loss.
-fn end_of(event: &Event) -> i64 {
-    event.began() + event.what.from.and(event.downtime()).unwrap_or(event.unseen_for)
-}
-
-fn downtime_of(event: &Event) -> Option<Span> {
-    let (length, end) = (event.downtime()?, end_of(event));
-    let kind = if event.what.is_planned.unwrap_or(length < RESOLUTION) { Kind::Planned } else { Kind::Down };
-    Some(Span { time: end - length..end, kind, host: None, at_most: event.what.at_most })
+/// The time of day so long before another.
+pub(super) fn before(time: UnixMicros, length: Duration) -> UnixMicros {
+    UnixMicros(time.0.saturating_sub_unsigned(length.as_micros()))
 }
