@@ -187,6 +187,20 @@ fn a_repeated_verdict_goes_only_to_the_destination_that_has_failed() {
 }
 
 #[test]
+fn a_verdict_that_one_destination_has_counts_as_delivered_at_the_third_attempt() {
+    let Some(destinations) = Destinations::new("notify-enough") else { return };
+    let attempts = || [(); 3].map(|()| destinations.notify(OUTAGE, "verdict").status);
+
+    destinations.set("URL=http://127.0.0.1:8080/500/");
+    assert_eq!(attempts(), [69, 69, 69]);
+
+    destinations.set("URL=http://127.0.0.1:8080/500/\nMAIL_TO=ops@example.com");
+    assert_eq!(attempts(), [69, 69, 0]);
+    assert_eq!(destinations.read("mail").matches("Subject: ").count(), 1);
+    assert!(destinations.read("log").contains("only one destination"));
+}
+
+#[test]
 fn users_text_is_no_markup_in_any_event() {
     let Some(destinations) = Destinations::new("notify-markup") else { return };
     destinations.set(WORKING_URL);
