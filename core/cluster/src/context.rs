@@ -51,6 +51,7 @@ pub(super) enum Purpose {
     StateHook(IpAddr),
     WatchRouters,
     AwaitNeighbour,
+    VerdictHook,
 }
 
 /// The jobs whose results are awaited.

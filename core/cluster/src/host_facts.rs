@@ -10,9 +10,12 @@ use standin_base::private::Private;
 use standin_base::time::Instant;
 
 use self::endpoint::Endpoint;
+use crate::api::file_findings::FileFindings;
 use crate::api::host::{Fact, FailedHook};
 use crate::api::notice::Notice;
+use crate::api::shared_history::HistoryDigest;
 use crate::api::status::{KeyStatus, OtherHolder};
+use crate::api::verdict_types::VerdictReport;
 use crate::changes::Changed;
 use crate::context::Context;
 
@@ -41,6 +44,13 @@ pub(crate) struct HostFacts {
     pub(crate) local_routes: Vec<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) endpoint: Endpoint,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) history: Option<HistoryDigest>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) files: FileFindings,
+    /// What this node tells its peers for the hook `verdict`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) verdict: Option<VerdictReport>,
 }
 
 impl HostFacts {
@@ -56,6 +66,7 @@ impl HostFacts {
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
                 | Fact::LocalRoutes(_)
+                | Fact::HistoryDigest(_)
         ));
         match fact {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
@@ -67,9 +78,14 @@ impl HostFacts {
             Fact::CannotStore(why) => self.cannot_store = why.map(Private::new),
             Fact::RecorderStopped(why) => self.recorder_stopped = why.map(Private::new),
             Fact::LocalRoutes(addresses) => self.local_routes = addresses,
+            Fact::HistoryDigest(digest) => self.history = Some(digest),
             Fact::EndpointFailure(why) => {
                 self.endpoint.reported(cx.now, why.map(Private::new));
                 return Changed::OFFERS;
+            }
+            Fact::Files(findings) => {
+                self.files = findings;
+                return Changed::STATUS;
             }
             Fact::LogLinesDropped(lines) => self.log_lines_dropped = lines,
             Fact::PacketFence(state) => self.fence_failure = state.err().map(Private::new),
@@ -96,6 +112,10 @@ impl HostFacts {
         Changed::STATE
             .and(Changed::STATUS)
             .when(core::mem::replace(&mut self.failed_hook, hook) != self.failed_hook)
+    }
+
+    pub(crate) fn set_verdict(&mut self, report: Option<VerdictReport>) -> Changed {
+        Changed::STATE.when(core::mem::replace(&mut self.verdict, report) != self.verdict)
     }
 
     pub(crate) const fn unix_micros(&self, at: Instant) -> i64 {

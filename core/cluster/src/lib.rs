@@ -23,6 +23,7 @@
 //! | `history/` | the record of moves and their downtime | `Moves` |
 //! | `commands/` | `move`, `force-quorum`, `reload`, and forwarding to another node | `Commands` |
 //! | `router_watch/` | reports an address whose route or router is missing; only `node/` may use it | `RouterWatch` |
+//! | `verdict/` | when the hook `verdict` runs, and on which node | `Verdicts` |
 //! | `node/` | the running node: routes each input to a part, then settles what follows from it | `Node` |
 //! | `boot` | from the first input until the node takes part | `Boot` |
 //! | `fence_instructor` | what a host tells its packet fence and its guard after each input | `FenceInstructor` |
@@ -73,6 +74,7 @@ mod testing;
 #[cfg(test)]
 mod tests;
 mod transport;
+mod verdict;
 pub mod wire_text;
 
 use alloc::boxed::Box;
@@ -97,12 +99,14 @@ use standin_leases::node_list::NodeList;
 use standin_leases::{Leases, Plant};
 
 pub use self::addresses::life_cycle::AddressState;
+pub use self::api::attribution::{Attribution, UnfitText};
 pub use self::api::beacon_types::{
     BEACON_BYTES_MAX, BEACON_ETHER_TYPE, BEACON_MAGIC, Beacon, BeaconRecord, BeaconStatus, GatewayProbe,
     LinkRoutes, Passage,
 };
 pub use self::api::cause::{
-    Blindness, Cause, CauseNode, Downtime, LastMove, Mismatch, MoveEvent, MoveLine, StoredCause, UnixMicros,
+    Blindness, Cause, CauseNode, Downtime, LastMove, Mismatch, MoveEvent, MoveLine, Silence, StoredCause,
+    UnixMicros,
 };
 pub use self::api::claim_types::{ClaimAction, ClaimOptions, ClaimResult, ClaimState, ClaimStatus};
 pub use self::api::config::{
@@ -110,6 +114,7 @@ pub use self::api::config::{
     PRIORITY_DEFAULT, Probe, SCORES, TimingProfile,
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
+pub use self::api::file_findings::{DrillPins, FileFindings, UnloadedEdit};
 pub use self::api::hook_types::{HookWait, PendingHook};
 pub use self::api::host::{
     AnnouncementPart, CommandEnd, Connection, Done, Fact, Job, MoveRecord, MoveStage, Order, RouteFailure,
@@ -128,6 +133,13 @@ pub use self::api::service_types::{
     HolderCheckConfig, MissingService, Remark, RemarkKind, START_PROVEN_AFTER, ServiceOutage, ServiceState,
     ServiceStatus, UnitState,
 };
+pub use self::api::shared_history::account::spans::{AddressSpan, SpanState, TotalDowntime};
+pub use self::api::shared_history::account::{Account, AccountEvent, EventDowntime};
+pub use self::api::shared_history::address_set::AddressSet;
+pub use self::api::shared_history::exchange::{
+    HISTORY_MESSAGE_BYTES_MAX, HistoryFetch, HistoryReply, HistoryRequest,
+};
+pub use self::api::shared_history::{HISTORY_FILE_BYTES_MAX, HistoryDigest, SharedHistory, StoredHistory};
 pub use self::api::startup::{DrainEnd, DrainRecord, Startup};
 pub use self::api::status::{
     AddressStatus, CheckStatus, FailingCheck, HeldBack, HostList, InterfaceStatus, KeyStatus, NodeName,
@@ -135,6 +147,7 @@ pub use self::api::status::{
     summarise,
 };
 pub use self::api::timing_status::TimingStatus;
+pub use self::api::verdict_types::{Occasion, OutageLength, VerdictCall};
 use self::boot::Boot;
 pub use self::clients::resets::{CONNECTIONS_MAX, ConnectionCounts};
 pub use self::commands::renumbering::Renumbering;

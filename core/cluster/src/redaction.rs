@@ -1,4 +1,4 @@
-//! Removes the text and the output of commands from the machine's inputs, so that they can be recorded.
+//! Removes the text and the output of commands, and operators' names and reasons, from the machine's inputs, so that they can be recorded.
 //!
 //! The machine only compares such texts and passes them on. Each is replaced by a keyed digest, so equal texts stay equal,
 //! and a machine that gets the redacted inputs makes the same decisions.
@@ -14,13 +14,17 @@ use standin_base::failure::Failure;
 use standin_base::machine::LinkId;
 use standin_base::private::Private;
 
+use crate::api::attribution::Attribution;
 use crate::api::config::{Config, HookConfig, Probe};
 use crate::api::host::{CommandEnd, Done, Order};
 use crate::api::probe::ProgramProbe;
+use crate::api::startup::Startup;
 use crate::transport::wire::{Frames, MAGIC, Message};
 
 /// The kinds of frames that may hold such text: `Details`, `CommandResult`, `Tunnel` and `Relay`.
 const WITH_TEXT: [u8; 4] = [1, 4, 7, 100];
+/// The kind of `Command`, which has such text only if it says who has given it.
+const COMMAND: u8 = 3;
 /// The kind of `Copy`, and where the copied frame begins in it.
 const COPY: u8 = 8;
 const COPIED_AT: usize = Frames::HEAD + 1 + 8 + 8 + 4;
@@ -48,6 +52,14 @@ impl Redactor {
         Self { key, streams: BTreeMap::new(), other_streams: BTreeMap::new() }
     }
 
+    /// Redacts what a machine starts with.
+    pub fn startup(&self, startup: &mut Startup) {
+        self.config(&mut startup.config);
+        if let Some(by) = &mut startup.drain_record.by {
+            self.attribution(by);
+        }
+    }
+
     /// Redacts checks, hooks, claims, and the digests of the file's sections.
     pub fn config(&self, config: &mut Config) {
         config.holder_checks.iter_mut().for_each(|one| self.probe(&mut one.check.probe));
@@ -65,6 +77,7 @@ impl Redactor {
             on_state,
             check_down,
             check_up,
+            verdict,
             timeout: _,
             at_once: _,
         } = &mut config.hooks;
@@ -73,7 +86,7 @@ impl Redactor {
             .chain(own_down.values_mut())
             .chain(on_state.values_mut())
             .for_each(|text| self.text(text));
-        let hooks = [address_up, address_down, start, fit, unfit, node_lost, check_down, check_up];
+        let hooks = [address_up, address_down, start, fit, unfit, node_lost, check_down, check_up, verdict];
         hooks.into_iter().flatten().chain(config.sections.values_mut()).for_each(|text| self.text(text));
     }
 
@@ -95,6 +108,10 @@ impl Redactor {
     pub fn order(&self, order: &mut Order) {
         if let Order::Configure(config) = order {
             self.config(config);
+        } else if let Order::Request(_, request) = order
+            && let Some(by) = request.by_mut()
+        {
+            self.attribution(by);
         } else if let Order::Relay { bytes, .. } = order {
             bytes.clear();
         }
@@ -143,13 +160,15 @@ impl Redactor {
         let frame = if is_copy { sent.get(COPIED_AT..).unwrap_or_default() } else { sent };
         match frame.get(Frames::HEAD) {
             _ if !frame.starts_with(&MAGIC) => &[],
-            Some(kind) if WITH_TEXT.contains(kind) => core::slice::from_ref(kind),
+            Some(kind) if WITH_TEXT.contains(kind) || is_attributed(frame) => core::slice::from_ref(kind),
             _ => frame,
         }
     }
 
     fn frame(&self, frame: &[u8], is_outermost: bool, out: &mut Vec<u8>) {
-        let Some(kind) = frame.get(Frames::HEAD).filter(|kind| WITH_TEXT.contains(kind) || **kind == COPY)
+        let Some(kind) = frame
+            .get(Frames::HEAD)
+            .filter(|kind| WITH_TEXT.contains(kind) || **kind == COPY || is_attributed(frame))
         else {
             return out.extend_from_slice(frame);
         };
@@ -172,6 +191,11 @@ impl Redactor {
             details.claims.iter_mut().for_each(|claim| self.failure(&mut claim.problem));
             details.failed_hook.iter_mut().for_each(|hook| self.failure(&mut hook.problem));
             details.sections.values_mut().for_each(|digest| self.text(digest));
+            for by in details.orders.attributions_mut() {
+                self.attribution(by);
+            }
+        } else if let Message::Command { by: Some(by), .. } = &mut message {
+            self.attribution(by);
         } else if let Message::CommandResult { error: Some(error), .. } = &mut message {
             self.text(error);
         } else if let Message::Tunnel { bytes } = &mut message {
@@ -217,6 +241,11 @@ impl Redactor {
         *failure = Failure::private(encoded);
     }
 
+    fn attribution(&self, by: &mut Attribution) {
+        self.private(&mut by.user);
+        self.private(&mut by.reason);
+    }
+
     fn private(&self, private: &mut Private) {
         let mut text = private.for_operator().into();
         self.text(&mut text);
@@ -232,6 +261,12 @@ impl Redactor {
             *text = format!("[redacted {:012x}]", u64::from_be_bytes([0, 0, a, b, c, d, e, f]));
         }
     }
+}
+
+/// Whether a frame is a command that says who has given it.
+fn is_attributed(frame: &[u8]) -> bool {
+    frame.get(Frames::HEAD) == Some(&COMMAND)
+        && matches!(Message::decode(frame), Ok(Some(Message::Command { by: Some(_), .. })))
 }
 
 /// Follows a stream of CTDB's packets. A reply to a control may have a check's output, and is only passed on to a client.
@@ -268,7 +303,8 @@ impl CtdbPackets {
 mod tests {
     use super::*;
     use crate::api::status::CheckStatus;
-    use crate::transport::wire::Details;
+    use crate::transport::orders::Orders;
+    use crate::transport::wire::{Command, Details};
 
     fn encoded(message: &Message) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -284,8 +320,11 @@ mod tests {
     fn with_secret(secret: &str) -> Vec<Vec<u8>> {
         let check =
             CheckStatus { name: "web".into(), failure: Failure::private(secret), ..CheckStatus::default() };
-        let details = Details { checks: alloc::vec![check], ..Details::default() };
+        let by = Some(Attribution::new(secret, secret));
+        let orders = Orders { drain: by.clone(), ..Orders::default() };
+        let details = Details { checks: alloc::vec![check], orders, ..Details::default() };
         let messages = [
+            Message::Command { id: 1, command: Command::DrainPersistently, expires: 5, by },
             Message::Details { details: details.into() },
             Message::CommandResult { id: 1, error: Some(secret.into()) },
             Message::Relay { bytes: secret.into() },

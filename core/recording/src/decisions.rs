@@ -207,6 +207,7 @@ impl Digest {
             Job::SetCleanup { address, command, .. } => {
                 self.add(20).address(*address).add(command.is_some().into())
             }
+            Job::Verdict(call) => self.add(21).add(call.status.level() as u64).add(call.timeout.0),
             Job::Relayed { from, .. } => self.add(6).address(*from),
             Job::Tickle { connections, .. } => {
                 connections.iter().fold(self.add(7), |sum, one| sum.socket(one.client))

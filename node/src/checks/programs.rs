@@ -128,9 +128,19 @@ impl ClusterFile {
     }
 
     fn all_commands(&self) -> Vec<ProgramProbe> {
-        let Commands { address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, .. } =
-            &self.commands;
-        let general = [address_up, address_down, start, unfit, fit, node_lost, check_down, check_up]
+        let Commands {
+            address_up,
+            address_down,
+            start,
+            unfit,
+            fit,
+            node_lost,
+            check_down,
+            check_up,
+            verdict,
+            ..
+        } = &self.commands;
+        let general = [address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, verdict]
             .into_iter()
             .flatten();
         let own = self.addresses.iter().flat_map(Address::hooks).map(|(_, command)| command);
@@ -145,9 +155,20 @@ impl ClusterFile {
 
     /// The hooks of a host, each after the name of its option. A witness runs only those that concern no address.
     pub(crate) fn hooks_of_host(&self, is_witness: bool) -> BTreeSet<(&'static str, &String)> {
-        let Commands { address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, .. } =
-            &self.commands;
-        let mut hooks = vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref())];
+        let Commands {
+            address_up,
+            address_down,
+            start,
+            unfit,
+            fit,
+            node_lost,
+            check_down,
+            check_up,
+            verdict,
+            ..
+        } = &self.commands;
+        let mut hooks =
+            vec![("start", start.as_ref()), ("node-lost", node_lost.as_ref()), ("verdict", verdict.as_ref())];
         if !is_witness {
             hooks.extend([("fit", fit.as_ref()), ("unfit", unfit.as_ref())]);
             hooks.extend([("check-down", check_down.as_ref()), ("check-up", check_up.as_ref())]);

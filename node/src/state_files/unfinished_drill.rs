@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use standin_cluster::{Status, Warning};
+use standin_cluster::{DrillPins, Status};
 
 use crate::os::instance;
 use crate::os::lockfile::{self, LockError};
@@ -65,22 +65,15 @@ impl UnfinishedDrill {
         Some(serde_json::from_reader(std::io::BufReader::new(&mark.0)).unwrap_or_default())
     }
 
-    /// None once none of its pins is left.
-    pub(crate) fn warning(&self, status: &Status) -> Option<Warning> {
-        let mut pinned = status.addresses.iter().filter(|one| one.moved_by_hand);
-        let return_home = |(address, home): (&IpAddr, &IpAddr)| {
-            let (one, home) =
-                (status.address(*address)?, status.nodes.iter().find(|node| node.address == *home)?);
-            (one.moved_by_hand && one.node != Some(home.number)).then(|| (*address, home.name()))
-        };
-        let moves = self.homes.iter().filter_map(return_home).collect::<Vec<_>>();
-        let is_left =
-            !moves.is_empty() || pinned.any(|one| self.earlier_pins.binary_search(&one.address).is_err());
-        is_left.then(|| Warning::DrillUnfinished { moves, earlier_pins: self.earlier_pins.clone() })
+    /// The same for the machine.
+    pub(crate) fn pins(&self) -> DrillPins {
+        DrillPins { homes: self.homes.clone(), earlier_pins: self.earlier_pins.clone() }
     }
 
     /// Whether no pin is left, and none can be hidden from this node.
     pub(crate) fn is_undone(&self, status: &Status) -> bool {
-        status.majority == Some(true) && status.unserved().next().is_none() && self.warning(status).is_none()
+        status.majority == Some(true)
+            && status.unserved().next().is_none()
+            && self.pins().warning(status).is_none()
     }
 }

@@ -35,6 +35,7 @@ mod manual;
 mod membership;
 mod names;
 mod network_managers;
+mod night;
 mod node_list;
 mod operator;
 mod options;
@@ -47,6 +48,7 @@ mod resets;
 mod router_check;
 mod router_watch;
 mod samba;
+mod shared_history;
 mod silent_faults;
 mod stalls;
 mod standby_roles;
@@ -57,6 +59,7 @@ mod transcript;
 mod units;
 mod unsafe_files;
 mod upgrade;
+mod verdict;
 
 use std::net::Ipv4Addr;
 use std::thread::sleep;
@@ -248,10 +251,10 @@ fn one_file_makes_a_cluster_whose_checks_move_addresses() {
     shell(&bed, 1, &format!("until {STANDIN} status; do sleep 0.1; done"));
 
     // A group moves as one, and its record says why.
-    shell(&bed, 0, &format!("{STANDIN} move {} 1", bed.addresses()[0]));
+    shell(&bed, 0, &format!("SUDO_USER=admin {STANDIN} move {} 1", bed.addresses()[0]));
     for node in ALL {
         let why = || shell(&bed, node, &format!("{STANDIN} why {}", bed.addresses()[1]));
-        wait(LIMIT, || why().ends_with("moved by hand\n"), why);
+        wait(LIMIT, || why().ends_with("moved by admin\n"), why);
     }
 
     // A host whose file lacks an address is named on the others.

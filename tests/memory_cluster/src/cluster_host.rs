@@ -70,6 +70,7 @@ impl Host {
             Job::FindHolders(_) => Done::Holders(Ok(Vec::new())),
             Job::Check { .. }
             | Job::Hook { .. }
+            | Job::Verdict(_)
             | Job::Claim { .. }
             | Job::StartUnit(_)
             | Job::StopUnit { .. } => Done::Command(CommandEnd::Exited(0), Private::default()),
@@ -106,6 +107,7 @@ impl Host {
             | Job::DestroyConnections { .. }
             | Job::RecordMoves(_)
             | Job::Relayed { .. }
+            | Job::PeerHistory { .. }
             | Job::OpenBeacons { .. }
             | Job::FlushBeacons
             | Job::GuardUnits(_)

@@ -581,6 +581,8 @@ pub struct HookConfig {
     pub check_down: Option<String>,
     /// Runs when that check is up again.
     pub check_up: Option<String>,
+    /// Runs on one node when the cluster's verdict has changed.
+    pub verdict: Option<String>,
 }
 
 impl HookConfig {
@@ -592,6 +594,8 @@ impl HookConfig {
     pub const ON_STATE: &'static str = "address.on-state";
     /// The values of that hook's `STANDIN_STATE`.
     pub const STATES: [&'static str; 4] = ["MASTER", "BACKUP", "FAULT", "STOP"];
+    /// The name of the hook of [`Job::Verdict`](crate::Job::Verdict).
+    pub const VERDICT: &'static str = "verdict";
 }
 
 impl Default for HookConfig {
@@ -611,6 +615,7 @@ impl Default for HookConfig {
             on_state: BTreeMap::new(),
             check_down: None,
             check_up: None,
+            verdict: None,
         }
     }
 }

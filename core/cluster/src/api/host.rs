@@ -19,11 +19,14 @@ use super::cause::{Cause, CauseLabel};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
+use super::file_findings::FileFindings;
 use super::probe::ProgramProbe;
 use super::router_types::{RouteFinding, RouteQuery};
 use super::service_types::UnitState;
+use super::shared_history::HistoryDigest;
 use super::startup::DrainRecord;
 use super::status::{KeyStatus, OtherHolder};
+use super::verdict_types::VerdictCall;
 
 pub use standin_leases::addresses::history::MoveStage;
 
@@ -228,6 +231,15 @@ pub enum Job {
     /// Listen for another host's ARP or neighbour discovery, from or about an address in the networks of these: [`Done::NeighbourHeard`],
     /// at the first such packet or after about a second. A guest of this host does not count.
     AwaitNeighbour(Vec<Placed>),
+    /// Put the cluster's verdict into words, and run its hook with `/bin/sh -c`: [`Done::Command`]. It waits for no other hook.
+    Verdict(Box<VerdictCall>),
+    /// Pass this to [`SharedHistory::peer_reported`](crate::SharedHistory::peer_reported). No result.
+    PeerHistory {
+        /// The other node.
+        peer: IpAddr,
+        /// The digest of its history; none if it is lost, or runs a release that shares none.
+        digest: Option<HistoryDigest>,
+    },
 }
 
 /// A packet of an announcement.
@@ -409,6 +421,10 @@ pub enum Fact {
     LocalRoutes(Vec<IpAddr>),
     /// Why `holder-endpoint` does not listen; none if it does again, or is no longer configured.
     EndpointFailure(Option<String>),
+    /// What the host now finds in its configuration and its state directory.
+    Files(FileFindings),
+    /// The digest of this host's [`SharedHistory`](crate::SharedHistory), at the start and after each change.
+    HistoryDigest(HistoryDigest),
 }
 
 /// What the operator asks for.
@@ -515,6 +531,21 @@ pub struct MoveRecord {
     pub is_move: bool,
     /// It counts as an outage: no other node took the address over.
     pub is_outage: bool,
+    /// The serial under which `from` held the address, if this node knows it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub from_serial: Option<u64>,
+    /// The serial under which `to` holds it; the same as `from_serial` for a repair, or a time without its service.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub to_serial: Option<u64>,
+    /// This node had a quorum and heard the cluster, from before the address left until this entry ended.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub had_quorum: bool,
+    /// The downtime is a lower bound: it began before this node could observe it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub at_least: bool,
+    /// When this node saw `to` serve the address, or gave up waiting for a holder, in microseconds since 1970.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub ended_micros: i64,
 }
 
 #[cfg(test)]

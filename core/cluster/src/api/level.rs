@@ -1,5 +1,6 @@
 //! How urgent the state of a cluster is. The verdict, its JSON, the Nagios code and the page all follow from this.
 
+use alloc::collections::BTreeSet;
 use core::net::IpAddr;
 
 use super::risks::Risk;
@@ -9,7 +10,7 @@ use super::status::{NodeStatus, Problem, Status, Warning};
 ///
 /// The serialised names are part of the released interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize), serde(rename_all = "snake_case"))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize), serde(rename_all = "snake_case"))]
 pub enum Level {
     /// All addresses are available, and there is no problem or risk.
     Healthy,
@@ -78,6 +79,29 @@ impl Status {
     pub fn others_have_quorum(&self) -> bool {
         !self.quorum_lost
             && self.nodes.iter().any(|node| node.number != self.this_node && node.suggests_quorum())
+    }
+
+    /// The kinds of the findings that account for `level`, which is this status's own. What an operator has ordered accounts
+    /// only for [`Level::Maintenance`].
+    pub(crate) fn finding_kinds(&self, level: Level) -> BTreeSet<&'static str> {
+        let wants_planned = level == Level::Maintenance;
+        let has_planned_node = self.nodes.iter().any(NodeStatus::is_in_maintenance);
+        let mut kinds = BTreeSet::new();
+
+        let nodes = self.nodes.iter().filter(|node| node.is_in_maintenance() == wants_planned);
+        kinds.extend(nodes.flat_map(|node| &node.problems).map(Problem::kind));
+
+        let warnings = self.warnings.iter().filter(|warning| self.is_planned(warning) == wants_planned);
+        kinds.extend(warnings.map(Warning::kind));
+
+        let risks = self.risks();
+        let unplanned = risks.iter().filter(|risk| !(has_planned_node && follows_from_maintenance(risk)));
+        kinds.extend(unplanned.map(Risk::kind));
+
+        if self.unserved().next().is_some() {
+            kinds.insert("unserved");
+        }
+        kinds
     }
 
     fn is_only_maintenance(&self, risks: &[Risk]) -> bool {

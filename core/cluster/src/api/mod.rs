@@ -1,5 +1,6 @@
 //! The public types: configuration, jobs and facts, control requests, status and log events.
 
+pub(crate) mod attribution;
 #[cfg(test)]
 mod audience_tests;
 pub(crate) mod beacon_types;
@@ -7,6 +8,7 @@ pub(crate) mod cause;
 pub(crate) mod claim_types;
 pub(crate) mod config;
 pub(crate) mod control;
+pub(crate) mod file_findings;
 pub(crate) mod held_back;
 pub(crate) mod hook_types;
 pub(crate) mod host;
@@ -25,6 +27,8 @@ pub(crate) mod scenario_settings;
 #[cfg(feature = "serde")]
 mod sentences;
 pub(crate) mod service_types;
+pub(crate) mod shared_history;
 pub(crate) mod startup;
 pub(crate) mod status;
 pub(crate) mod timing_status;
+pub(crate) mod verdict_types;

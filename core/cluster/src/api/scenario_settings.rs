@@ -203,6 +203,7 @@ impl ScenarioSettings {
             on_state,
             check_down,
             check_up,
+            verdict,
         } = hooks;
         let commands = [address_up, address_down, start, fit, unfit, node_lost];
         for (name, command) in HookConfig::NAMES.iter().zip(commands) {
@@ -219,6 +220,7 @@ impl ScenarioSettings {
             }
         }
         self.add_unless_default("check-hooks", &(check_down.is_some() || check_up.is_some()), &false);
+        self.add_unless_default("verdict-hook", &verdict.is_some(), &false);
         let default = HookConfig::default();
         self.add_unless_default("hook-timeout", timeout, &default.timeout);
         self.add_unless_default("hooks-at-once", at_once, &default.at_once);

@@ -36,8 +36,10 @@ use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::Transport;
 use crate::transport::listeners::Listeners;
+use crate::transport::peer_histories::PeerHistories;
 use crate::transport::peers::Peers;
 use crate::transport::wire::Message;
+use crate::verdict::Verdicts;
 
 impl Node {
     /// Joins the cluster, knowing these `facts` of the host. None if this node is neither in the stored list nor in the file.
@@ -100,6 +102,8 @@ impl Node {
             commands: Commands::default(),
             hooks: Hooks::default(),
             router_watch: RouterWatch::default(),
+            peer_histories: PeerHistories::default(),
+            verdicts: Verdicts::default(),
             shutdown: Shutdown::Running,
             objections: None,
         };
@@ -217,7 +221,9 @@ impl Node {
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
                 | Fact::LocalRoutes(_)
+                | Fact::HistoryDigest(_)
                 | Fact::EndpointFailure(_)
+                | Fact::Files(_)
                 | Fact::OtherVrfs(_)),
             ) => {
                 self.note_fact(cx, fact);
@@ -320,6 +326,9 @@ impl Node {
                 let role =
                     self.hooks.state_finished(cx, &self.settings.config.hooks, address, end.failure(&output));
                 self.hook_ended(cx.now, role);
+            }
+            (Purpose::VerdictHook, Done::Command(end, output)) => {
+                self.verdict_finished(cx, end.failure(&output));
             }
             (Purpose::Claim(address), Done::Command(end, line)) => {
                 self.addresses.claim_finished(cx, address, (&end, &line), &self.settings, &self.peers);

@@ -48,6 +48,7 @@ mod reconciling;
 mod requests;
 mod sending;
 mod settle;
+mod verdict;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -86,8 +87,10 @@ use crate::router_watch::{self, RouterWatch};
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::transport::Transport;
+use crate::transport::peer_histories::PeerHistories;
 use crate::transport::peers::Peers;
 use crate::transport::wire::Message;
+use crate::verdict::Verdicts;
 
 /// The earliest next wake: a machine that is due again at once counts as spinning.
 const TICK: Duration = Duration::from_millis(1);
@@ -135,6 +138,10 @@ pub(crate) struct Node {
     hooks: Hooks,
     #[cfg_attr(feature = "serde", serde(default))]
     router_watch: RouterWatch,
+    #[cfg_attr(feature = "serde", serde(default))]
+    peer_histories: PeerHistories,
+    #[cfg_attr(feature = "serde", serde(default))]
+    verdicts: Verdicts,
     shutdown: Shutdown,
     /// What the answer to the last heartbeat has to call taken, and that heartbeat's incarnation.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -204,6 +211,7 @@ impl Node {
         overview!(self).add_pending_hooks(now, &mut status, &self.hooks);
         status.standby_checks = self.alerts.standby_checks.names().cloned().collect();
         router_watch::reports::add_to_status(now, &mut status, self.router_watch.encoded(), &self.peers);
+        self.host.files.apply_to(&mut status);
         status
     }
 

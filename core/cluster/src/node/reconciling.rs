@@ -12,6 +12,7 @@ use super::Node;
 use crate::addresses::claiming::Published;
 use crate::addresses::life_cycle::AddressState;
 use crate::addresses::local::Outcome;
+use crate::changes::Changed;
 use crate::context::Context;
 use crate::history::repair;
 use crate::transport::wire::Message;
@@ -99,13 +100,14 @@ impl Node {
         let run_hook = |cx: &mut Context<'_>, place: &Placed, serial| {
             self.hooks.serial_issued(cx, &self.settings.config.hooks, place, serial);
         };
-        self.changes.record(self.addresses.poll_serials(
-            cx,
-            run_hook,
-            &mut self.transport,
-            &mut self.quorum,
-            &self.pace,
-        ));
+        let issued =
+            self.addresses.poll_serials(cx, run_hook, &mut self.transport, &mut self.quorum, &self.pace);
+        if issued != Changed::NOTHING {
+            let serials = self.addresses.serials().all().map(|(address, serial)| (address, serial.0));
+            self.moves.serials_reported(cx.now, self.settings.endpoint.ip(), serials);
+        }
+        self.changes.record(issued);
+
         if self.addresses.claims().has_work(cx.now) {
             self.poll_claims(cx);
         }
@@ -183,7 +185,7 @@ impl Node {
             let place = self.addresses.local().held().find(|place| place.address == address)?;
             Some((place, self.addresses.serials().current(address)))
         });
-        self.changes.record(self.host.set_failed_hook(self.hooks.failure()));
+        self.changes.record(self.host.set_failed_hook(self.failed_hook()));
     }
 
     fn address_hook(&mut self, cx: &mut Context<'_>, place: &Placed, up: bool) {

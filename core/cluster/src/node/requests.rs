@@ -12,6 +12,7 @@ use standin_leases::lists::Addresses;
 use standin_leases::{Member, Plant};
 
 use super::Node;
+use crate::api::attribution::Attribution;
 use crate::api::config::Config;
 use crate::api::control::{Maintenance, Request, RequestId, Response};
 use crate::api::host::Job;
@@ -38,7 +39,7 @@ impl Node {
                 &mut self.transport,
             );
         }
-        let (node, command) = match request {
+        let (node, command, by) = match request {
             Request::Status => {
                 return respond(cx, id, Response::Status { status: Box::new(self.status(cx.now)) });
             }
@@ -66,23 +67,29 @@ impl Node {
                     &self.addresses,
                 );
             }
-            Request::Pause { seconds } => return self.pause(cx, id, Phase::Paused, seconds),
-            Request::Resume => return self.pause(cx, id, Phase::Ended, None),
-            Request::Drain { node, state, seconds, .. } => {
-                (node, Command::Drain { state, seconds, persists: false })
+            Request::Pause { seconds, by } => return self.pause(cx, id, Phase::Paused, seconds, by),
+            Request::Resume => return self.pause(cx, id, Phase::Ended, None, None),
+            Request::Drain { node, state, seconds, by, .. } => {
+                (node, Command::Drain { state, seconds, persists: false }, by)
             }
-            Request::DrainPersistently { node, seconds: None, .. } => (node, Command::DrainPersistently),
-            Request::DrainPersistently { node, seconds, .. } => {
-                (node, Command::Drain { state: Maintenance::Drained, seconds, persists: true })
+            Request::DrainPersistently { node, seconds: None, by, .. } => {
+                (node, Command::DrainPersistently, by)
+            }
+            Request::DrainPersistently { node, seconds, by, .. } => {
+                (node, Command::Drain { state: Maintenance::Drained, seconds, persists: true }, by)
             }
             Request::Undrain { node, state } => {
                 self.commands.cancel_drains(cx, node, &mut self.transport);
-                (node, Command::Undrain { state })
+                (node, Command::Undrain { state }, None)
             }
-            Request::Move { address, node } => (node, Command::MoveHere { address: address.to_canonical() }),
-            Request::Pin { addresses, node } => (node, Command::Pin { addresses }),
-            Request::Unpin { addresses, node } => (node, Command::Unpin { addresses }),
+            Request::Move { address, node, by } => {
+                (node, Command::MoveHere { address: address.to_canonical() }, by)
+            }
+            Request::Pin { addresses, node } => (node, Command::Pin { addresses }, None),
+            Request::Unpin { addresses, node } => (node, Command::Unpin { addresses }, None),
         };
+
+        self.commands.attributions.remember(Requester::Client(id), by);
         if Member(node) == self.quorum.me() {
             self.execute(cx, Requester::Client(id), command);
         } else if let Err(reason) = self.commands.forward(
@@ -140,9 +147,10 @@ impl Node {
             Command::Pin { addresses } => self.pin(cx, requester, &addresses),
             Command::Unpin { addresses } => self.unpin(cx, requester, &addresses),
             Command::Drain { .. } | Command::DrainPersistently | Command::Undrain { .. } => {
+                let by = self.commands.attributions.take(requester);
                 self.changes.record(self.maintenance.change_drain(
                     cx,
-                    (requester, command),
+                    (requester, command, by),
                     self.settings.reader(),
                     &self.peers,
                     &self.host,
@@ -189,6 +197,9 @@ impl Node {
             }
         };
         self.addresses.try_service_now(cx.now, address);
+
+        let by = self.commands.attributions.take(requester);
+        self.changes.record(self.maintenance.movers.moved(group.clone(), by));
         for member_of_group in group {
             self.own.pin(member_of_group);
             self.moves.manual_move(cx.now, member_of_group, self.quorum.me());
@@ -247,10 +258,17 @@ impl Node {
         }
     }
 
-    fn pause(&mut self, cx: &mut Context<'_>, client: RequestId, phase: Phase, seconds: Option<u32>) {
+    fn pause(
+        &mut self,
+        cx: &mut Context<'_>,
+        client: RequestId,
+        phase: Phase,
+        seconds: Option<u32>,
+        by: Option<Attribution>,
+    ) {
         let changed = self.maintenance.request_pause(
             cx,
-            (client, phase, seconds),
+            (client, phase, seconds, by),
             &self.host,
             &self.peers,
             &mut self.transport,
@@ -395,6 +413,9 @@ impl Node {
         // `standin apply` reloads hosts that nobody has looked at.
         let forgets_all = !self.commands.is_reload_of_edit();
         self.hooks.reloaded(cx, [&before.hooks, &self.settings.config.hooks], held, forgets_all);
+        if forgets_all || before.hooks.verdict != self.settings.config.hooks.verdict {
+            self.verdicts.forget_failure(cx.now);
+        }
         if forgets_all || before.hooks.own_down != self.settings.config.hooks.own_down {
             self.changes.record(self.host.set_failed_hook(None));
         }

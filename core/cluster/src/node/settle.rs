@@ -223,10 +223,12 @@ impl Node {
         self.quorum.poll_list_write(cx);
         self.own.poll_ready(cx.now, &self.quorum);
         self.moves.confirm_holders(cx.now, &overview!(self), &self.transport);
+        self.moves.poll_absence(cx, &overview!(self));
         self.changes.record(self.moves.poll_services(cx.now, &overview!(self), &self.transport));
         if self.moves.has_pending() {
             self.moves.record_moves(cx, false, &overview!(self));
         }
+        self.poll_verdict(cx);
     }
 
     /// In a majority, acquires and releases what the voters' grants call for.
@@ -368,6 +370,7 @@ impl Node {
                     shutdown: &self.shutdown,
                 },
             ));
+            self.changes.record(self.maintenance.movers.retain(|address| self.own.is_pinned(address)));
             self.moves.note_withdrawals(
                 cx.now,
                 self.quorum.me(),
@@ -397,6 +400,7 @@ impl Node {
         let before = self.own.update_eligibility(&self.health, &self.addresses, &self.maintenance);
         self.moves.checks_changed(cx.now, self.quorum.me(), &before, self.own.results());
         let details = overview!(self).details(cx.now, &self.transport, self.router_watch.encoded());
+        self.moves.orders_reported(cx.now, self.settings.endpoint.ip(), &details.orders);
         if self.own.update_details(cx.now, details) {
             self.send_details(cx);
         }

@@ -41,6 +41,8 @@ impl Overview<'_> {
             sections: self.settings.config.sections.clone(),
             drain_left: self.maintenance.drains().drain_left(now).map(Duration::as_micros),
             drained_from: self.maintenance.drains().drained_from(),
+            orders: self.maintenance.orders(),
+            keeps_orders: true,
             udp_blocked: self
                 .peers
                 .iter()
@@ -62,10 +64,12 @@ impl Overview<'_> {
             last_stall: self.pace.last_stall(),
             timing_misfit: self.pace.misfit(),
             failed_hook: self.host.failed_hook.clone(),
+            verdict: self.host.verdict.clone(),
             lacks_guard: self.host.lacks_guard,
             cannot_restart: self.host.cannot_restart.clone(),
             cannot_store: self.host.cannot_store.clone(),
             recorder_stopped: self.host.recorder_stopped.clone(),
+            history: self.host.history.map(|digest| digest.0),
             local_routes: self.host.local_routes.clone(),
             endpoint_failure: self.host.endpoint.problem().cloned(),
             router_watch: router_watch.into(),

@@ -12,7 +12,7 @@
 //! |---|---|---|
 //! | 1 details | when the stream opens, and after each change | DETAILS |
 //! | 2 lease | with each datagram above 460 bytes, which may need IP fragments; with every datagram, once either side has received none for half a lease | flag: the sender is not receiving datagrams; list of u8: the datagram |
-//! | 3 command | for an operator's request that concerns the receiver | u64 id, COMMAND, u64 when it expires; then u8 1 if a drain with seconds is to be stored |
+//! | 3 command | for an operator's request that concerns the receiver | u64 id, COMMAND, u64 when it expires; then, if either is needed, a flag: a drain with seconds is to be stored; and BY, if that is known |
 //! | 4 result | in reply to a command | u64 id, optional text: the error |
 //! | 5 connections | when a client connection is registered or closed | flag: open; list of records (server ENDPOINT, client ENDPOINT) |
 //! | 6 repaired | when the sender has restored a missing address, or moved one to another interface | ADDRESS, text: old interface, text: new interface, u64 downtime |
@@ -25,7 +25,7 @@
 //! | 40 serials | when the stream opens, and when the sender has acquired addresses | list of records (ADDRESS, u64 serial), for all that it holds |
 //! | 50 standby query | when a check of a reloaded file would make the sender ineligible for an address | u64 id |
 //! | 51 standby reply | in answer | u64 id, list of ADDRESS: what the sender can serve, without what its own pending reload would take from it |
-//! | 100 relay | while `standin incident` collects recordings | list of u8: a message of the flight recorder |
+//! | 100 relay | while `standin incident` collects recordings, or histories differ | list of u8: a message of the flight recorder, or a part of the history |
 //!
 //! | type | encoding |
 //! |---|---|
@@ -35,6 +35,7 @@
 //! | record | u32 length, then the fields; further fields are ignored |
 //! | ADDRESS, ENDPOINT | flag: IPv6, then 4 or 16 bytes; an endpoint adds a u16 port |
 //! | COMMAND | u8 1 (drain): STATE, optional u32 seconds; 2 (undrain): STATE; 3 (move here): ADDRESS; 10 (drain persistently); 11 (pin) and 12 (unpin): list of ADDRESS |
+//! | BY | a record: text: the user; text: the reason; flag: a drill. The receiver cuts the texts to 64 and 200 characters |
 //! | LIST | a record: floating ADDRESS, ADDRESS of the node that has held it, u64 serial. A node begins a new list each time it acquires the address |
 //! | CLIENT | a record: its ADDRESS, u16 its port, u16 the server's port |
 //! | STATE | u8 1 (drained), 2 (stopped) or 3 (banned) |
@@ -52,13 +53,17 @@ use standin_base::failure::Failure;
 use standin_base::private::Private;
 use standin_leases::addresses::link_problem::LinkProblem;
 
+use super::orders::{MoveOrder, Orders, PauseOrder};
+use crate::api::attribution::Attribution;
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
 use crate::api::host::Connection;
 use crate::api::host::FailedHook;
+use crate::api::level::Level;
 use crate::api::service_types::{Remark, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
+use crate::api::verdict_types::{SeenOutage, VerdictReport, VerdictStamp};
 
 pub(crate) const MAGIC: [u8; 4] = *b"STDN";
 
@@ -161,6 +166,23 @@ pub(crate) struct Details {
     pub(crate) doubted_claims: Vec<IpAddr>,
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) unknown_verifies: u32,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) orders: Orders,
+    /// Always true: it takes note of who has given a command. Release 0.8.0 does not, and leaves this out.
+    #[cfg_attr(feature = "serde", serde(default = "keeps_orders"))]
+    pub(crate) keeps_orders: bool,
+    /// None without the hook `verdict`.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) verdict: Option<VerdictReport>,
+    /// The digest of its shared history.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) history: Option<u64>,
+}
+
+/// In a snapshot of release 0.8.0. Otherwise a replay would find the node's own details changed, and send them.
+#[cfg(feature = "serde")]
+const fn keeps_orders() -> bool {
+    true
 }
 
 /// A stall that has ended the reporting node's lease, in microseconds. It `ended` by the clock in that node's heartbeats.
@@ -288,6 +310,7 @@ pub(crate) enum Message {
         command: Command,
         /// When the sender stops waiting, in microseconds by the clock in its heartbeats.
         expires: u64,
+        by: Option<Attribution>,
     },
     /// Answers the command with this id.
     CommandResult {
@@ -362,8 +385,14 @@ impl Message {
         out.bytes(&MAGIC);
         out.u32_le(0);
         OnStream.put(&mut out, self);
-        if let Self::Command { command: Command::Drain { persists: true, .. }, .. } = self {
-            out.u8(1);
+        if let Self::Command { command, by, .. } = self {
+            let persists = matches!(command, Command::Drain { persists: true, .. });
+            if persists || by.is_some() {
+                OnStream.put(&mut out, &persists);
+            }
+            if let Some(by) = by {
+                OnStream.put(&mut out, by);
+            }
         }
         out.patch_count_le(MAGIC.len(), out.position());
     }
@@ -376,8 +405,12 @@ impl Message {
             Err(DecodeError::BadValue { field: "variant", .. }) => return Ok(None),
             decoded => decoded?,
         };
-        if let Self::Command { command: Command::Drain { persists, .. }, .. } = &mut message {
-            *persists = from.u8() == Ok(1);
+        if let Self::Command { command, by, .. } = &mut message {
+            let is_stored = from.u8() == Ok(1);
+            if let Command::Drain { persists, .. } = command {
+                *persists = is_stored;
+            }
+            *by = Form::<Attribution>::take(&OnStream, &mut from).ok();
         }
         Ok(Some(message))
     }
@@ -386,14 +419,14 @@ impl Message {
 /// The form of all values on the stream. Each takes at least one byte.
 struct OnStream;
 
-/// The form of a flag that follows the whole message instead, where release 0.8.0 ignores it.
+/// The form of a field that follows the whole message instead, where release 0.8.0 ignores it.
 struct AfterMessage;
 
-impl Form<bool> for AfterMessage {
-    fn put(&self, _: &mut Writer<'_>, _: &bool) {}
+impl<T: Default> Form<T> for AfterMessage {
+    fn put(&self, _: &mut Writer<'_>, _: &T) {}
 
-    fn take(&self, _: &mut Reader<'_>) -> Result<bool, DecodeError> {
-        Ok(false)
+    fn take(&self, _: &mut Reader<'_>) -> Result<T, DecodeError> {
+        Ok(T::default())
     }
 }
 
@@ -403,7 +436,14 @@ layouts! {
         fence, fence_fallback, unannounced, silent_paths, unrouted, route_problem, claims, failed_checks
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
-        + recorder_stopped + router_watch + local_routes + endpoint_failure + doubted_claims + unknown_verifies }
+        + recorder_stopped + router_watch + local_routes + endpoint_failure + doubted_claims + unknown_verifies
+        + orders + keeps_orders + verdict + history }
+    VerdictReport { level, kinds, has_quorum, goes_last, owes_outage, seen_outage, stamp }
+    SeenOutage { micros, is_partial }
+    VerdictStamp { version, by, level, kinds }
+    Orders { drain, moves, pause }
+    MoveOrder { addresses, by }
+    PauseOrder { version, node, by }
     Stall { ended, length, tolerated }
     Retry { name, is_check, due, keeps_turn }
     Remark { name, is_check, kind, detail }
@@ -428,7 +468,7 @@ variants! {
     impl OnStream for Message by "variant" as u8, fields OnStream;
     1 => Details { details };
     2 => Lease { misses_udp, datagram: BYTES };
-    3 => Command { id, command, expires };
+    3 => Command { id, command, expires, by: AfterMessage };
     4 => CommandResult { id, error };
     5 => Connections { open, connections };
     6 => Repaired { address, from, to, downtime };
@@ -518,6 +558,24 @@ impl Form<Private> for OnStream {
     }
 }
 
+impl Form<Attribution> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, by: &Attribution) {
+        let mut record = Vec::new();
+        let fields = &mut Writer::new(&mut record);
+        self.put(fields, &by.user);
+        self.put(fields, &by.reason);
+        self.put(fields, &by.is_drill);
+        out.counted_le(&record);
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Attribution, DecodeError> {
+        let fields = &mut Reader::new(from.counted_le()?);
+        let user: String = self.take(fields)?;
+        let reason: String = self.take(fields)?;
+        Ok(Attribution { is_drill: self.take(fields)?, ..Attribution::new(&user, &reason) })
+    }
+}
+
 impl Form<Failure> for OnStream {
     fn put(&self, out: &mut Writer<'_>, failure: &Failure) {
         self.put(out, &failure.encode());
@@ -525,6 +583,31 @@ impl Form<Failure> for OnStream {
 
     fn take(&self, from: &mut Reader<'_>) -> Result<Failure, DecodeError> {
         Form::<String>::take(self, from).map(|encoded| Failure::decode(&encoded))
+    }
+}
+
+/// A level of a later release counts for nothing, and does not cost the rest of the message.
+impl Form<Level> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, level: &Level) {
+        out.u8(match level {
+            Level::Healthy => 1,
+            Level::Starting => 2,
+            Level::Maintenance => 3,
+            Level::Risk => 4,
+            Level::Unknown => 5,
+            Level::Outage => 6,
+        });
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<Level, DecodeError> {
+        Ok(match from.u8()? {
+            2 => Level::Starting,
+            3 => Level::Maintenance,
+            4 => Level::Risk,
+            5 => Level::Unknown,
+            6 => Level::Outage,
+            _ => Level::Healthy,
+        })
     }
 }
 

@@ -69,6 +69,11 @@ impl UnsafeFiles {
         }
     }
 
+    /// Whether the last examination has found any.
+    pub(crate) fn exist(&self) -> bool {
+        !self.0.borrow().findings.is_empty()
+    }
+
     /// Adds the last result to a status.
     pub(crate) fn add_to(&self, status: &mut Status) {
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {

@@ -259,6 +259,8 @@ pub struct Commands {
     pub check_down: Option<String>,
     /// Run when that check is up again.
     pub check_up: Option<String>,
+    /// Run on one node when the cluster's verdict has changed.
+    pub verdict: Option<String>,
 }
 
 /// The port on which nodes with this option `port` listen.
@@ -457,6 +459,7 @@ impl ClusterFile {
             on_state: by_address(|address| &address.on_state),
             check_down: commands.check_down,
             check_up: commands.check_up,
+            verdict: commands.verdict,
         }
     }
 

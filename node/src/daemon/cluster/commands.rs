@@ -4,12 +4,13 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 
-use standin_cluster::{Cluster, CommandEnd, Fact, HookConfig};
+use standin_cluster::{Cluster, CommandEnd, Fact, HookConfig, VerdictCall};
 use standin_core::time::Duration;
 
 use crate::clock::Clock;
 use crate::os::launcher::{Ended, Kind, Launcher, Program};
 use crate::os::{instance, throttle};
+use crate::report::message::Message;
 
 /// A daemon that has handled an input within this time is not frozen, and runs its hooks by itself.
 const FROZEN_AFTER: Duration = Duration::from_secs(1);
@@ -20,12 +21,19 @@ const DEFERRED: &str = "deferred-hooks";
 /// Precedes the address in the name of the queue, and of the cleanup, of `on-state`.
 const STATE_QUEUE: &str = "the state of ";
 
+/// The queue of the hook `verdict`. In the node's queue, a slow delivery would hold up the hooks of addresses.
+const VERDICT_QUEUE: &str = "the verdict";
+
 fn variable<'a>(environment: &'a [(String, String)], name: &str) -> Option<&'a str> {
     environment.iter().find(|(other, _)| other == name).map(|(_, value)| value.as_str())
 }
 
 /// The queue of a hook with these variables.
 pub(super) fn queue_of(environment: &[(String, String)]) -> String {
+    if variable(environment, "STANDIN_VERDICT").is_some() {
+        return VERDICT_QUEUE.into();
+    }
+
     let subject = variable(environment, "STANDIN_ADDRESS").or(variable(environment, "STANDIN_LOST_NODE"));
     let prefix = variable(environment, "STANDIN_STATE").map_or("", |_| STATE_QUEUE);
     [prefix, subject.unwrap_or("this node")].concat()
@@ -52,6 +60,16 @@ pub(super) fn hook(
     program.kind = Kind::Hook { replaces_cleanup: name == HookConfig::OWN_DOWN || is_backup };
     program.environment.extend(environment);
     program
+}
+
+/// The variables of the hook `verdict`. Like every hook it is the operator's, so the message may quote what a check has printed.
+pub(super) fn verdict_variables(call: &VerdictCall) -> Vec<(String, String)> {
+    let message = Message::new(&call.status, call.occasion, instance::operator());
+    vec![
+        ("STANDIN_VERDICT".into(), message.label.into()),
+        ("STANDIN_MESSAGE".into(), message.text),
+        ("STANDIN_REASON".into(), message.headline),
+    ]
 }
 
 /// Runs a hook. If the launcher has failed, a down hook is left to the next daemon, so that its service does not run on for good.

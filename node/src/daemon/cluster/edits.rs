@@ -1,4 +1,5 @@
-//! Notices a configuration that was changed on disk and not reloaded, and tells the machine if the next start would fail.
+//! Tells the machine of a configuration that was changed on disk and not reloaded, of an `apply` or a drill that was killed,
+//! and whether the next start would fail.
 //!
 //! The files are read on another thread, by one task at a time. While their disk hangs, the last result stands.
 
@@ -10,7 +11,7 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use standin_cluster::{Fact, Private, Status, Warning};
+use standin_cluster::{Fact, FileFindings, Private, Status, UnloadedEdit};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
@@ -52,6 +53,8 @@ struct State {
     turn: tokio::sync::Mutex<()>,
     /// What the machine has last been told as [`Fact::CannotRestart`].
     obstacle: RefCell<Option<String>>,
+    /// The same for [`Fact::Files`].
+    reported: RefCell<FileFindings>,
     unsafe_files: UnsafeFiles,
     facts: UnboundedSender<Fact>,
     /// When the comparison that is under way began.
@@ -71,6 +74,7 @@ impl Edits {
             is_drill_undone,
             turn,
             obstacle,
+            reported: RefCell::default(),
             unsafe_files: UnsafeFiles::default(),
             facts,
             began,
@@ -97,6 +101,7 @@ impl Edits {
         };
         self.0.active.replace(Some(Arc::new(baseline)));
         self.0.edit.take();
+        self.report();
     }
 
     /// The watch on who can change the files, whose result is added to a status too.
@@ -104,18 +109,10 @@ impl Edits {
         &self.0.unsafe_files
     }
 
-    /// Adds the result of the last comparison to a status.
+    /// Brings a status up to date with the last comparison, whose facts the machine may not have got yet.
     pub(super) fn add_to(&self, status: &mut Status) {
-        if let Some(edit) = &*self.0.edit.borrow() {
-            edit.add_to(status, SystemTime::now());
-        }
-        if self.0.is_apply_abandoned.get() {
-            status.warnings.push(Warning::ApplyUnfinished);
-        }
-        let killed_drill = self.0.drill.borrow().as_ref().and_then(|drill| drill.warning(status));
-        status.warnings.extend(killed_drill);
+        self.findings().apply_to(status);
         self.0.unsafe_files.add_to(status);
-        // The machine may not have got the fact yet.
         if let Some(own) = status.nodes.iter_mut().find(|node| node.number == status.this_node) {
             own.cannot_restart = self.0.obstacle.borrow().as_ref().map(Private::new);
         }
@@ -125,6 +122,7 @@ impl Edits {
     pub(super) fn follow_drill(&self, status: impl FnOnce() -> Status) {
         if self.0.drill.borrow_mut().take_if(|drill| drill.is_undone(&status())).is_some() {
             self.0.is_drill_undone.set(true);
+            self.report();
         }
     }
 
@@ -132,6 +130,23 @@ impl Edits {
     pub(super) async fn refresh(&self) {
         if self.0.began.get().is_none_or(|began| began.elapsed() < READ_TIMEOUT) {
             let _ = timeout(READ_TIMEOUT, spawn_local(self.clone().compare())).await;
+        }
+    }
+
+    fn findings(&self) -> FileFindings {
+        FileFindings {
+            edit: self.0.edit.borrow().as_ref().map(|edit| edit.finding(SystemTime::now())),
+            is_apply_unfinished: self.0.is_apply_abandoned.get(),
+            drill: self.0.drill.borrow().as_ref().map(UnfinishedDrill::pins),
+            has_unsafe_files: self.0.unsafe_files.exist(),
+        }
+    }
+
+    /// Tells the machine if the findings have changed.
+    fn report(&self) {
+        let findings = self.findings();
+        if self.0.reported.replace(findings.clone()) != findings {
+            let _ = self.0.facts.send(Fact::Files(findings));
         }
     }
 
@@ -157,6 +172,7 @@ impl Edits {
             self.0.drill.replace(drill);
             self.0.is_apply_abandoned.set(is_apply_abandoned);
             self.0.edit.replace(edit);
+            self.report();
             if self.0.obstacle.replace(obstacle.clone()) != obstacle {
                 let _ = self.0.facts.send(Fact::CannotRestart(obstacle));
             }
@@ -167,18 +183,27 @@ impl Edits {
 /// A difference between the files and the active configuration.
 #[derive(Clone, Debug)]
 struct Edit {
-    warning: Warning,
+    difference: Difference,
     /// When the files last changed.
     at: Option<SystemTime>,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Difference {
+    /// The first file that differs.
+    file: PathBuf,
+    is_valid: bool,
+}
+
 impl Edit {
-    fn add_to(&self, status: &mut Status, now: SystemTime) {
+    fn finding(&self, now: SystemTime) -> UnloadedEdit {
         // A file server's clock may be ahead.
         let age = self.at.map(|at| now.duration_since(at).unwrap_or_else(|ahead| ahead.duration()));
-        let is_valid = matches!(self.warning, Warning::NotReloaded { valid: true, .. });
-        status.reload_expected = is_valid && age.is_some_and(|age| age < GRACE_PERIOD);
-        status.warnings.push(self.warning.clone());
+        UnloadedEdit {
+            file: Private::new(self.difference.file.display().to_string()),
+            is_valid: self.difference.is_valid,
+            is_recent: age.is_some_and(|age| age < GRACE_PERIOD),
+        }
     }
 }
 
@@ -202,7 +227,7 @@ struct Edited {
     sources: Option<Sources>,
     /// None if they are invalid.
     file: Option<ClusterFile>,
-    warning: Option<Warning>,
+    difference: Option<Difference>,
 }
 
 impl Baseline {
@@ -227,19 +252,15 @@ impl Baseline {
 
     fn read_and_compare(&self) -> Option<Edit> {
         let main = &self.sources.main.path;
-        let warning = |file: &Path, valid| Warning::NotReloaded {
-            file: Private::new(file.display().to_string()),
-            valid,
-        };
         // A pipe cannot be read twice.
         if fs::metadata(main).is_ok_and(|it| !it.is_file() && !it.is_dir()) {
             return None;
         }
         let mut last = lock(&self.last);
         let Ok(now) = Sources::read(main) else {
-            let warning = warning(&self.unreadable(), false);
-            *last = Some(Edited { sources: None, file: None, warning: Some(warning.clone()) });
-            return Some(Edit { warning, at: None });
+            let difference = Difference { file: self.unreadable(), is_valid: false };
+            *last = Some(Edited { sources: None, file: None, difference: Some(difference.clone()) });
+            return Some(Edit { difference, at: None });
         };
         let at = changes(&self.sources, &now).filter_map(changed_at).max();
         if last.as_ref().is_none_or(|last| last.sources.as_ref() != Some(&now)) {
@@ -251,13 +272,13 @@ impl Baseline {
                 let file = parse_sources(&now).ok();
                 let differs = file.as_ref().is_none_or(|file| meaning(file) != meaning(&self.file));
                 Edited {
-                    warning: differs.then(|| warning(&changed, file.is_some())),
+                    difference: differs.then(|| Difference { file: changed, is_valid: file.is_some() }),
                     file,
                     sources: Some(now),
                 }
             });
         }
-        Some(Edit { warning: last.as_ref()?.warning.clone()?, at })
+        Some(Edit { difference: last.as_ref()?.difference.clone()?, at })
     }
 
     /// Why the next start would fail, given the last comparison. Blocks.
@@ -373,9 +394,7 @@ mod tests {
             compared: Mutex::default(),
             on_host: Mutex::default(),
         };
-        let changed = |path: &Path, valid| {
-            Some(Warning::NotReloaded { file: Private::new(path.display().to_string()), valid })
-        };
+        let changed = |path: &Path, is_valid| Some(Difference { file: path.into(), is_valid });
         for (path, text, expected) in [
             (&main, Some(content.clone()), None),
             (
@@ -393,7 +412,7 @@ mod tests {
             (&fragment.with_file_name("renamed.toml"), Some("port=4000".to_owned()), None),
         ] {
             text.as_ref().map_or_else(|| fs::remove_file(path), |text| fs::write(path, text)).unwrap();
-            let compare = || baseline.compare().map(|edit| edit.warning);
+            let compare = || baseline.compare().map(|edit| edit.difference);
             assert_eq!([compare(), compare()], [expected.clone(), expected.clone()], "{text:?}");
 
             assert_eq!(baseline.obstacle().is_some(), expected == changed(path, false), "{text:?}");
@@ -403,7 +422,8 @@ mod tests {
             let Some(edit) = baseline.compare() else { continue };
             let healthy = [0, 61].map(|seconds| {
                 let mut status = Status::default();
-                edit.add_to(&mut status, SystemTime::now() + Duration::from_secs(seconds));
+                let edit = Some(edit.finding(SystemTime::now() + Duration::from_secs(seconds)));
+                FileFindings { edit, ..FileFindings::default() }.apply_to(&mut status);
                 status.is_healthy()
             });
             assert_eq!(healthy, [expected == changed(path, true), false], "{text:?}");

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use standin_cluster::{
-    Done, Fact, Job, Notice, OtherHolder, Private, RequestId, Response, RouteFailure, RouteSet, is_peer_port,
+    Done, Fact, HookConfig, Job, Notice, OtherHolder, Private, RequestId, Response, RouteFailure, RouteSet,
+    is_peer_port,
 };
 use standin_core::address_options::is_link_local;
 use standin_core::host;
@@ -25,6 +26,7 @@ use super::beacons::Beacons;
 use super::connections::Connections;
 use super::facts::{self, DuplicateWatch, Kernel};
 use super::fencing::Fencing;
+use super::history_store::HistoryStore;
 use super::log::Log;
 use super::protection::ProtectionWatch;
 use super::start::Extension;
@@ -78,6 +80,7 @@ pub(super) struct ClusterHostOps<E: Extension> {
     pub(super) launcher: Launcher,
     pub(super) connections: Connections,
     pub(super) moves: MovesFile,
+    pub(super) history: HistoryStore,
     pub(super) control: Control,
     pub(super) views: Views,
     pub(super) recorder: Recorder,
@@ -159,6 +162,20 @@ impl<E: Extension> ClusterHostOps<E> {
                 },
             )
         }
+    }
+
+    fn run_hook(
+        &mut self,
+        job: JobId,
+        name: &str,
+        command: String,
+        mut environment: Vec<(String, String)>,
+        timeout: Duration,
+    ) {
+        self.active.file.add_node_variables(self.address, &mut environment);
+        let hook = commands::hook(name, command, environment, timeout);
+        let run = commands::run_hook(&self.launcher, name, hook);
+        self.spawn(job, run.map(|ended| Done::Command(ended.end, Private::new(ended.line))));
     }
 
     /// Only a failure has a result.
@@ -332,11 +349,12 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                     Done::Command(end, Private::new(line))
                 });
             }
-            Job::Hook { name, command, mut environment, timeout } => {
-                self.active.file.add_node_variables(self.address, &mut environment);
-                let hook = commands::hook(&name, command, environment, timeout);
-                let run = commands::run_hook(&self.launcher, &name, hook);
-                self.spawn(job, run.map(|ended| Done::Command(ended.end, Private::new(ended.line))));
+            Job::Hook { name, command, environment, timeout } => {
+                self.run_hook(job, &name, command, environment, timeout);
+            }
+            Job::Verdict(call) => {
+                let environment = commands::verdict_variables(&call);
+                self.run_hook(job, HookConfig::VERDICT, call.command, environment, call.timeout);
             }
             Job::SetCleanup { command, mut environment, timeout, .. } => {
                 let queue = commands::queue_of(&environment);
@@ -392,7 +410,11 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
                 let floating = Arc::clone(&self.active.floating);
                 self.spawn(job, router_probe::watch(kernel.net, queries, floating).map(Done::Routers));
             }
-            Job::RecordMoves(moves) => self.moves.record(moves.into_iter().map(|one| self.views.record(one))),
+            Job::RecordMoves(moves) => {
+                self.moves.record(moves.iter().map(|record| self.views.record(record.clone())));
+                self.history.record(moves);
+            }
+            Job::PeerHistory { peer, digest } => self.history.peer_reported(peer, digest),
             Job::Respond(request, response) => self.respond(request, response),
             Job::Relayed { from, bytes } => self.relay.received(from, bytes),
         }
@@ -466,9 +488,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             if let Fact::Host(fact) = fact {
                 self.active.choice.follow(fact);
             }
-            if let Fact::Host(host::Fact::TimeOfDay { offset }) = fact {
-                self.views.follow_clock(*offset);
-            } else if let Fact::OtherVrfs(all) = fact {
+            if let Fact::OtherVrfs(all) = fact {
                 self.fencing.set_other_vrfs(all);
             } else if let Fact::InterfacesChosen(all) = fact {
                 self.active.interfaces_chosen(all);
@@ -509,6 +529,7 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
         realtime::resume_realtime();
         let (cluster, now) = (machine.as_ref(), self.work.schedule.now.unwrap_or(Instant::START));
         let is_viewed = self.views.follow_lease(cluster, self.clock, now);
+        self.history.follow_lease(now, cluster.lease_end());
         if let Some(before) = self.fencing.follow(cluster) {
             self.views.metrics.renewed(before);
         }

@@ -70,7 +70,8 @@ impl LaunchPolicy {
             "NODE_NAME" | "LOST_NODE_NAME" => is_word,
             "INTERFACE" => is_word || self.has(&Permit::Interface(value.into())),
             "STATE" => HookConfig::STATES.contains(&value),
-            "REASON" => true,
+            "VERDICT" => value.chars().all(|letter| letter.is_ascii_uppercase() || letter == ' '),
+            "REASON" | "MESSAGE" => true,
             _ => false,
         }
     }
@@ -126,10 +127,11 @@ fn permits(file: &ClusterFile) -> BTreeSet<Permit> {
         node_lost,
         check_down,
         check_up,
+        verdict,
         timeout,
         at_once: _,
     } = &file.commands;
-    let hooks = [address_up, address_down, start, unfit, fit, node_lost]
+    let hooks = [address_up, address_down, start, unfit, fit, node_lost, verdict]
         .into_iter()
         .flatten()
         .chain(file.addresses.iter().flat_map(Address::hooks).map(|(_, command)| command));
@@ -199,6 +201,20 @@ mod tests {
                 assert!(policy.check(&changed).is_err(), "{changed:?}");
             }
         }
+    }
+
+    #[test]
+    fn the_verdict_hook_may_get_any_message_but_only_a_word_as_its_verdict() {
+        let text = "nodes = '10.0.0.1'\nkey-file = '/key'\n[commands]\nverdict = 'notify'";
+        let policy = LaunchPolicy::new(vec![("f".into(), text.into())]).unwrap();
+        let is_permitted = |verdict: &str| {
+            let variables = [("STANDIN_VERDICT", verdict), ("STANDIN_MESSAGE", "AT RISK: `a`\n$b")];
+            let environment = variables.map(|(name, value)| (name.into(), value.into())).into();
+            policy.check(&commands::hook("verdict", "notify".into(), environment, Duration::ZERO)).is_ok()
+        };
+
+        assert!(is_permitted("AT RISK"));
+        assert!(!is_permitted("$(id)"));
     }
 
     #[test]

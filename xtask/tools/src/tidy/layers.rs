@@ -190,6 +190,7 @@ const TABLE: &[Row] = &[
         module: "cluster::router_watch",
         may: &[CLUSTER_SHARED, &["cluster::transport", "cluster::addresses"]],
     },
+    Row { module: "cluster::verdict", may: &[CLUSTER_SHARED] },
     Row {
         module: "cluster::node",
         may: &[
@@ -209,6 +210,7 @@ const TABLE: &[Row] = &[
                 "cluster::history",
                 "cluster::commands",
                 "cluster::router_watch",
+                "cluster::verdict",
                 "cluster::Cluster",
             ],
         ],

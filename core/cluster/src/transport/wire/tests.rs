@@ -46,16 +46,22 @@ fn samples() -> Vec<Message> {
             id: 1,
             command: Command::Drain { state: Maintenance::Banned, seconds: Some(9), persists: false },
             expires: 5,
+            by: None,
         },
-        Message::Command { id: 2, command: Command::MoveHere { address }, expires: 5 },
-        Message::Command { id: 3, command: Command::DrainPersistently, expires: 5 },
+        Message::Command { id: 2, command: Command::MoveHere { address }, expires: 5, by: None },
+        Message::Command { id: 3, command: Command::DrainPersistently, expires: 5, by: None },
         Message::CommandResult { id: 2, error: Some(text()) },
         Message::Connections { open: true, connections: [Connection::new(end, end)].into() },
         Message::Repaired { address, from: text(), to: text(), downtime: 5 },
         Message::Serials { serials: [AddressSerial { address, serial: 6 }].into() },
         Message::Tunnel { bytes: [0].into() },
         Message::Copy { run: 3, number: 4, frame: [0].into() },
-        Message::Command { id: 4, command: Command::Undrain { state: Maintenance::Stopped }, expires: 5 },
+        Message::Command {
+            id: 4,
+            command: Command::Undrain { state: Maintenance::Stopped },
+            expires: 5,
+            by: None,
+        },
         Message::Relay { bytes: [5, 6].into() },
     ])
 }
@@ -104,10 +110,31 @@ fn messages_have_their_released_bytes() {
 }
 
 #[test]
+fn a_verdict_report_round_trips_at_every_level() {
+    use Level::{Healthy, Maintenance, Outage, Risk, Starting, Unknown};
+
+    for level in [Healthy, Starting, Maintenance, Risk, Unknown, Outage] {
+        let report = VerdictReport {
+            level,
+            kinds: ["lost".into()].into(),
+            has_quorum: true,
+            goes_last: false,
+            owes_outage: true,
+            seen_outage: Some(SeenOutage { micros: 7, is_partial: true }),
+            stamp: Some(VerdictStamp { version: 9, by: 2, level, kinds: ["paused".into()].into() }),
+        };
+        let message =
+            Message::Details { details: Details { verdict: Some(report), ..Details::default() }.into() };
+
+        assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+    }
+}
+
+#[test]
 fn messages_round_trip_and_may_grow() {
     let addresses = || Vec::from([IpAddr::from([192, 0, 2, 10])]);
     let pins = [Command::Pin { addresses: addresses() }, Command::Unpin { addresses: addresses() }]
-        .map(|command| Message::Command { id: 6, command, expires: 5 });
+        .map(|command| Message::Command { id: 6, command, expires: 5, by: None });
     for message in samples().into_iter().chain(pins) {
         let bytes = frame(&message);
         assert_eq!(Frames::frame_length(&bytes[..Frames::HEAD]), Ok(bytes.len()));
@@ -120,19 +147,50 @@ fn messages_round_trip_and_may_grow() {
 fn a_stored_timed_drain_only_appends_a_flag_to_the_released_command() {
     let [released, stored] = [false, true].map(|persists| {
         let command = Command::Drain { state: Maintenance::Drained, seconds: Some(9), persists };
-        Message::Command { id: 1, command, expires: 5 }
+        Message::Command { id: 1, command, expires: 5, by: None }
     });
     assert_eq!(frame(&stored)[Frames::HEAD..], [&frame(&released)[Frames::HEAD..], &[1]].concat());
     assert_eq!(Message::decode(&frame(&stored)), Ok(Some(stored)));
 }
 
 #[test]
+fn an_attribution_only_follows_the_released_command() {
+    let drain = |persists| Command::Drain { state: Maintenance::Drained, seconds: Some(9), persists };
+    let address = IpAddr::from([192, 0, 2, 10]);
+    for command in [drain(false), drain(true), Command::DrainPersistently, Command::MoveHere { address }] {
+        let [released, named] = [None, Some(Attribution::new("admin", "né"))].map(|by| Message::Command {
+            id: 1,
+            command: command.clone(),
+            expires: 5,
+            by,
+        });
+
+        assert!(frame(&named)[Frames::HEAD..].starts_with(&frame(&released)[Frames::HEAD..]));
+        assert_eq!(Message::decode(&frame(&named)), Ok(Some(named)));
+    }
+}
+
+#[test]
+fn a_peers_reason_is_cut_to_one_short_line() {
+    let details = |by| Message::Details {
+        details: Details { orders: Orders { drain: Some(by), ..Orders::default() }, ..Details::default() }
+            .into(),
+    };
+    let text = "a\n".repeat(500);
+    let unchecked = Attribution { reason: Private::new(&text), ..Attribution::of_drill("admin") };
+    let checked = Attribution { is_drill: true, ..Attribution::new("admin", &text) };
+
+    assert_eq!(Message::decode(&frame(&details(unchecked))), Ok(Some(details(checked))));
+}
+
+#[test]
 fn details_may_end_before_their_appended_fields() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
+    // `history`, `verdict`, `keeps_orders`, `orders`,
     // `unknown_verifies`, `doubted_claims`, `endpoint_failure`, `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`,
     // `version`, `last_stall`, `remarks`, `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
-    for length in [4, 4, 1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
+    for length in [1, 1, 1, 10, 4, 4, 1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

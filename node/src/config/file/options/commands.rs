@@ -60,6 +60,16 @@ pub(super) const COMMANDS: &[Spec] = &[
             "STANDIN_LOST_NODE_NAME is its name, or its address if it has none.",
         ])
         .read(|value, parsed| command(value).map(|command| parsed.file.commands.node_lost = Some(command))),
+    Spec::new("verdict")
+        .takes("a command for `/bin/sh -c`")
+        .unset("nothing is run", "\"/usr/lib/standin/notify verdict\"")
+        .says(&[
+            "Run on one node when the cluster's verdict has changed and lasted: 5 s for OUTAGE, an hour for MAINTENANCE, and 30 s",
+            "for anything else. It also runs on a witness and without a quorum, and waits for no other hook. STANDIN_VERDICT is HEALTHY,",
+            "MAINTENANCE, AT RISK, UNKNOWN or OUTAGE. STANDIN_MESSAGE is the whole text, and STANDIN_REASON its first line. Exit status 0",
+            "means that the message was delivered. Otherwise another node sends it, and this one tries again.",
+        ])
+        .read(|value, parsed| command(value).map(|command| parsed.file.commands.verdict = Some(command))),
     Spec::new("timeout")
         .takes("a duration from \"100ms\" to \"1h\"")
         .default("\"10s\"")
