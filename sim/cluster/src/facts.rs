@@ -23,6 +23,7 @@ use super::options::FENCES;
 use super::settings::Layout;
 use super::verbs::{check_name, hook_name};
 use crate::daemon::{RunsCluster as _, Simulated};
+use crate::host::verdicts;
 
 /// The first words of facts.
 pub(super) const FACTS: &[&str] = &[
@@ -41,6 +42,9 @@ pub(super) const FACTS: &[&str] = &[
     "clients-connected",
     "clients-known",
     "hooks",
+    "messages",
+    "message-sender",
+    "message-outage",
     "stored-nodes",
     "running",
     "ready",
@@ -199,6 +203,12 @@ pub(crate) enum Claim {
     ClientsKnown(HostId, u32),
     /// The hooks that were started last.
     Hooks(HostId, Vec<String>),
+    /// The levels of all messages that the hook `verdict` has delivered, on any host.
+    Verdicts(Vec<Level>),
+    /// The host that has delivered the last one.
+    VerdictSender(HostId),
+    /// The last one says that an outage has lasted for at least and at most so many seconds.
+    VerdictOutage(u32, u32),
     StoredNodes(HostId, u32),
     Running(HostId),
     Ready(HostId),
@@ -305,6 +315,15 @@ fn claim(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Claim, Problem> 
             }
             Claim::Hooks(host, names)
         }
+        "messages" => {
+            let mut levels = Vec::new();
+            while words.peek().is_some() {
+                levels.push(words.one_of("a level", &verdicts::LEVELS)?);
+            }
+            Claim::Verdicts(levels)
+        }
+        "message-sender" => Claim::VerdictSender(words.host()?),
+        "message-outage" => Claim::VerdictOutage(count(words)?, count(words)?),
         "stored-nodes" => Claim::StoredNodes(words.host()?, count(words)?),
         "running" => Claim::Running(words.host()?),
         "ready" => Claim::Ready(words.host()?),
@@ -440,6 +459,12 @@ impl<M: Simulated> View<'_, M> {
                 .is_some_and(|counts| counts.tracked + counts.standby == *count as usize),
             Claim::Hooks(host, names) => activity(host)
                 .is_some_and(|it| it.hooks.iter().rev().take(names.len()).eq(names.iter().rev())),
+            Claim::Verdicts(levels) => verdicts::delivered(world).map(|message| &message.level).eq(levels),
+            Claim::VerdictSender(host) => {
+                verdicts::delivered(world).next_back().is_some_and(|last| last.host == *host)
+            }
+            Claim::VerdictOutage(least, most) => verdicts::last_outage_seconds(world)
+                .is_some_and(|seconds| (u64::from(*least)..=u64::from(*most)).contains(&seconds)),
             Claim::StoredNodes(host, count) => {
                 host::stored_list(world, *host).is_some_and(|list| list.iter().count() == *count as usize)
             }

@@ -7,9 +7,11 @@ mod findings;
 mod history;
 mod loading;
 mod routes;
+pub(super) mod shared_history;
 mod stored;
 mod stored_drain;
 pub(super) mod systemd;
+pub(crate) mod verdicts;
 mod wiring;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -150,12 +152,14 @@ struct State {
     activity: Activity,
     systemd: Systemd,
     driver: driver::Driver,
+    history: shared_history::Keeper,
     /// The start of the daemon that `activity` belongs to.
     life: u32,
     /// Only the first host has these, for all.
     clients: Clients,
     provider: Provider,
     remedy: Option<Remedy>,
+    messages: Vec<verdicts::Message>,
 }
 
 pub(super) fn files(world: &World<impl Simulated>, host: HostId) -> &Files {
@@ -314,7 +318,7 @@ impl Translator<Cluster> for Layout {
     fn disk_job(&self, job: &Job) -> Option<DiskJob> {
         match job {
             Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
-            Job::StoreDrain(record) => Some(store_drain(*record)),
+            Job::StoreDrain(record) => Some(store_drain(record.as_ref())),
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
             }
@@ -394,6 +398,7 @@ impl<M: Simulated> HostModel<M> for Layout {
                 activity_mut(world, host).hook_log.set_cleanup(address, command.is_some());
                 None
             }
+            Job::Verdict(call) => Some(verdicts::run(world, host, &call)),
             Job::Claim { address, action, timeout, .. } => {
                 Some(provider::call(world, (host, job), (address, action), timeout))
             }
@@ -425,7 +430,12 @@ impl<M: Simulated> HostModel<M> for Layout {
                 Some((after + world.draw_effort(QUICK), Done::Address(Err(host::AddressError::Other))))
             }
             Job::RecordMoves(moves) => {
+                shared_history::record(world, host, &moves);
                 history::record(files_mut(world, host), moves);
+                None
+            }
+            Job::PeerHistory { peer, digest } => {
+                shared_history::peer_reported(world, host, peer, digest);
                 None
             }
             Job::StoreServedUntil(until) => {
@@ -496,6 +506,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::ReadNodeList => {
                 files_mut(world, host).kept_connections.clear();
                 files_mut(world, host).served_until = None;
+                shared_history::start(self, world, host);
                 if faults(world, host).blocks_endpoint {
                     world.report_soon(host, endpoint_failure(true));
                 }
@@ -554,6 +565,7 @@ impl<M: Simulated> HostModel<M> for Layout {
         driver::turned(world, host, now, self.plants);
         systemd::show_to_client(world, host);
         loading::turned(world, host);
+        shared_history::turned(world, host, now);
     }
 
     fn announced(&self, world: &mut World<M>, host: HostId, address: IpAddr) {

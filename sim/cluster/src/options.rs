@@ -93,6 +93,7 @@ pub(crate) const OPTIONS: &[(&str, &str)] = &[
     ("address-hooks", "`all`, `none`, or addresses with commas between them"),
     ("state-hooks", "`all`, `none`, or addresses with commas between them"),
     ("check-hooks", "`true` or `false`: the hooks `check-down` and `check-up`"),
+    ("verdict-hook", "`true` or `false`: the hook `verdict`"),
     ("watch-router", "`true`, `false`, `none`, or `10.1.0.10 true` with commas between them"),
 ];
 
@@ -272,6 +273,7 @@ pub(crate) fn apply(config: &mut Config, scope: Scope<'_>, option: &str, value: 
             [config.hooks.check_down, config.hooks.check_up] =
                 CHECK_HOOKS.map(|name| is_set.then(|| name.into()));
         }
+        "verdict-hook" => config.hooks.verdict = switch(value)?.then(|| HookConfig::VERDICT.into()),
         "watch-router" => set_watch_router(config, value)?,
         "address-hooks" => {
             let all = hooked(config, value)?;

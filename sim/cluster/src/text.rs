@@ -77,6 +77,7 @@ fn job(job: &Job) -> String {
         | Job::StartUnit(name)
         | Job::StopUnit { unit: name, .. } => name.clone(),
         Job::Claim { address, action, .. } => format!("{address}: {}", variant(action)),
+        Job::Verdict(call) => crate::host::verdicts::word_of(call.status.level()).to_owned(),
         Job::Respond(_, Response::Refused { reason }) => format!("refused: {reason}"),
         Job::Respond(_, response) => variant(response),
         _ => return variant(job),
@@ -154,7 +155,7 @@ fn request(request: &Request) -> String {
         | Request::Undrain { node, .. } => {
             format!("{} node {node}", variant(request))
         }
-        Request::Move { address, node } => format!("move {address} to node {node}"),
+        Request::Move { address, node, .. } => format!("move {address} to node {node}"),
         _ => variant(request),
     }
 }

@@ -485,6 +485,7 @@ pub(super) fn check_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
 
 pub(super) fn hook_name(words: &mut Words<'_, '_>) -> Result<String, Problem> {
     let names = HOOKS.into_iter().chain(options::CHECK_HOOKS).chain(standin_cluster::HookConfig::STATES);
+    let names = names.chain([standin_cluster::HookConfig::VERDICT]);
     words.one_of("a hook", &Vec::from_iter(names.map(|name| (name, name)))).map(str::to_owned)
 }
 

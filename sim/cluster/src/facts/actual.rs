@@ -80,6 +80,18 @@ impl<M: Simulated> View<'_, M> {
                 let first = all.len().saturating_sub(HOOKS_SHOWN.max(wanted.len()));
                 format!("the last hooks: {}", comma_list(&all[first..]))
             }
+            Claim::Verdicts(_) | Claim::VerdictSender(_) => {
+                let describe = |message: &host::verdicts::Message| {
+                    format!("{} from {}", host::verdicts::word_of(message.level), message.host)
+                };
+                format!("delivered: {}", comma_list(host::verdicts::delivered(world).map(describe)))
+            }
+            Claim::VerdictOutage(..) => {
+                format!(
+                    "seconds in the last message: {}",
+                    comma_list(host::verdicts::last_outage_seconds(world))
+                )
+            }
             Claim::StoredNodes(host, _) => {
                 format!(
                     "{host} has stored {}",

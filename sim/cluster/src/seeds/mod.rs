@@ -23,6 +23,7 @@ mod isolation;
 mod lasting;
 mod late_network;
 mod leaders;
+mod long_outages;
 mod lost_lists;
 mod lost_router;
 mod maintenance;
@@ -82,7 +83,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 86] = [
+const SEQUENCES: [Sequence; 87] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -217,6 +218,7 @@ const SEQUENCES: [Sequence; 86] = [
     sequence(isolation::NAME, |_| 0, isolation::isolated_standby),
     sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
     sequence(paths::LONG_DATAGRAMS, |_| 0, paths::lose_long_datagrams),
+    sequence(long_outages::NAME, |_| 0, long_outages::long_outage),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -290,5 +292,6 @@ pub(super) fn draw_sequences(
         (drawn.write)(&mut script);
         script.end();
     }
+    long_outages::draw(&mut script, rng.bits(), &allowed);
     script.steps
 }

@@ -141,6 +141,7 @@ const STAGES: [&[Row]; 5] = [
         ("check-hooks", 25, |_, it| it.layout.files[0].checks.first().and_then(|_| word("true"))),
         // Without it, hosts that have lost their lists seldom form a second cluster.
         ("new-cluster", 30, |_, _| word("true")),
+        ("verdict-hook", 10, |_, _| word("true")),
     ],
 ];
 

@@ -40,11 +40,13 @@ mod router_watch;
 mod serials;
 mod served;
 pub(super) mod service_status;
+mod shared_history;
 mod sockets;
 mod stability;
 mod status;
 mod tolerances;
 mod units;
+mod verdicts;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -85,6 +87,7 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<maintenance::Maintenance>::boxed(&observer, false),
         RuleChecker::<status::TrueStatus>::boxed(&observer, false),
         RuleChecker::<history::History>::boxed(&observer, false),
+        RuleChecker::<shared_history::SharedHistory>::boxed(&observer, false),
         RuleChecker::<downtime::Downtime>::boxed(&observer, false),
         RuleChecker::<losses::Losses>::boxed(&observer, false),
         RuleChecker::<serials::Serials>::boxed(&observer, false),
@@ -119,5 +122,6 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<last_holder::LastHolder>::boxed(&observer, false),
         RuleChecker::<life_cycle::LifeCycle>::boxed(&observer, false),
         RuleChecker::<router_watch::RouterWatch>::boxed(&observer, false),
+        RuleChecker::<verdicts::Verdicts>::boxed(&observer, false),
     ]
 }

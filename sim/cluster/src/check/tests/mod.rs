@@ -11,6 +11,7 @@ mod protocol;
 mod reloads;
 mod reports;
 mod services;
+mod verdicts;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -46,7 +47,9 @@ macro_rules! proofs_in {
     };
 }
 
-proofs_in!(alarms, beacons, lists, oracle, outages, placement, protocol, reloads, reports, services);
+proofs_in!(
+    alarms, beacons, lists, oracle, outages, placement, protocol, reloads, reports, services, verdicts
+);
 
 fn run_proofs(proofs: &[Proof]) {
     let wrong = proofs.iter().enumerate().filter_map(|(index, (invariant, run))| {
@@ -187,4 +190,5 @@ impl CalmCluster {
     }
 }
 
-const DRAIN: Request = Request::Drain { node: 0, state: Maintenance::Drained, seconds: None, force: true };
+const DRAIN: Request =
+    Request::Drain { node: 0, state: Maintenance::Drained, seconds: None, force: true, by: None };
