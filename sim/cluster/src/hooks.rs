@@ -14,6 +14,9 @@ pub(super) struct HookRun {
     pub(super) fails: bool,
     /// Whether its address had a cleanup when it started.
     pub(super) has_cleanup: bool,
+    /// Its `STANDIN_REASON`.
+    #[cfg(test)]
+    pub(super) reason: String,
 }
 
 /// The calls of one address's `on-state`.
@@ -125,6 +128,17 @@ impl HookLog {
             self.checks_down.extend((name == "check-down").then(|| check.clone()));
         }
         let fails = !matches!(done, Done::Command(CommandEnd::Exited(0), _));
-        self.runs.push(HookRun { name, address, time, fails, has_cleanup });
+        self.runs.push(HookRun {
+            name,
+            address,
+            time,
+            fails,
+            has_cleanup,
+            #[cfg(test)]
+            reason: environment
+                .iter()
+                .find(|(name, _)| name == "STANDIN_REASON")
+                .map_or_default(|(_, reason)| reason.clone()),
+        });
     }
 }

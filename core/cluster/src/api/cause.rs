@@ -6,6 +6,7 @@
 pub(crate) mod json;
 mod last_move;
 mod move_line;
+mod silence;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -23,7 +24,9 @@ use standin_leases::addresses::service_fault::ServiceFault;
 
 pub use self::last_move::LastMove;
 pub use self::move_line::{Downtime, MoveEvent, MoveLine};
+pub use self::silence::Silence;
 pub use self::stored::StoredCause;
+use super::attribution::Attribution;
 use super::service_types::{MissingService, ServiceStatus};
 
 /// A node as a cause names it. Its number may mean another host later.
@@ -76,6 +79,13 @@ pub enum Cause {
         /// The reason.
         reason: Box<Reason<CauseNode, UnixMicros>>,
     },
+    /// A known user has ordered the move, or the drain that has caused it.
+    Ordered {
+        /// Who, and why.
+        by: Attribution,
+        /// The cause without that.
+        cause: Box<Self>,
+    },
     /// It has followed another address of its group.
     WithGroup {
         /// That address.
@@ -90,8 +100,11 @@ pub enum Cause {
     },
     /// No node had a quorum.
     NoQuorum {
-        /// What became of the holder, if that seemed lost too.
+        /// What became of the holder, if that has turned out to be lost too.
         cause: Option<Box<Self>>,
+        /// Which nodes were not heard, if any.
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        silence: Option<Box<Silence>>,
     },
     /// Its holder was running, but this node ignored it.
     Rejected {
@@ -129,6 +142,9 @@ pub enum Cause {
         reached: u32,
         /// How many there are.
         nodes: u32,
+        /// Those that it does not hear.
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+        unheard: Vec<CauseNode>,
     },
     /// Its holder is unknown, because this node of a pair has no link.
     PartnerUnreachable,
@@ -143,7 +159,7 @@ pub enum Cause {
     DaemonNotRunning,
     /// This node has taken it after its start, and the last holder was another.
     NoHolderAtStart,
-    /// It was served when the last daemon on this node ended, and was not when this one started.
+    /// No node served it when the daemon on this node started, or first had a quorum.
     UnservedAtStart,
     /// Another release has left only a sentence.
     Stored(StoredCause),
@@ -191,11 +207,14 @@ impl Cause {
             Self::Inferred { reason } => **reason = reason.clone().withheld(),
             Self::WithGroup { cause, .. }
             | Self::WhileIsolated { cause }
-            | Self::NoQuorum { cause: Some(cause) } => {
+            | Self::NoQuorum { cause: Some(cause), .. } => {
                 **cause = cause.withheld();
             }
+            Self::Ordered { by, cause } => {
+                return cause.withheld().ordered_by(by.withheld());
+            }
             Self::Stored(stored) => *stored = stored.withheld(),
-            Self::NoQuorum { cause: None }
+            Self::NoQuorum { cause: None, .. }
             | Self::Rejected { .. }
             | Self::Stalled { .. }
             | Self::ServiceDown { .. }
@@ -212,12 +231,30 @@ impl Cause {
         public
     }
 
-    /// The cause without the circumstances that wrap it: its group, this node's isolation, and the lack of a quorum.
+    /// Who has ordered the move, or the drain that has caused it.
+    #[must_use]
+    pub const fn attribution(&self) -> Option<&Attribution> {
+        if let Self::Ordered { by, .. } = self { Some(by) } else { None }
+    }
+
+    /// Adds that to an inferred cause. Any other has other words, and stays as it is.
+    pub(crate) fn ordered_by(self, by: Option<Attribution>) -> Self {
+        if let Some(by) = by
+            && matches!(self, Self::Inferred { .. })
+        {
+            Self::Ordered { by, cause: Box::new(self) }
+        } else {
+            self
+        }
+    }
+
+    /// The cause without the circumstances that wrap it: who has ordered it, its group, this node's isolation, and the lack of a quorum.
     #[must_use]
     pub fn innermost(&self) -> &Self {
-        if let Self::WithGroup { cause, .. }
+        if let Self::Ordered { cause, .. }
+        | Self::WithGroup { cause, .. }
         | Self::WhileIsolated { cause }
-        | Self::NoQuorum { cause: Some(cause) } = self
+        | Self::NoQuorum { cause: Some(cause), .. } = self
         {
             cause.innermost()
         } else {
@@ -281,7 +318,7 @@ impl Cause {
         {
             return cause.without_last_heard();
         }
-        if let Self::WithGroup { cause, .. } | Self::NoQuorum { cause: Some(cause) } = &mut common {
+        if let Self::WithGroup { cause, .. } | Self::NoQuorum { cause: Some(cause), .. } = &mut common {
             **cause = cause.without_last_heard();
         } else if let Self::Inferred { reason } = &mut common
             && let Reason::Ineligible(_, Obstacle::Lost { heard }) = &mut **reason

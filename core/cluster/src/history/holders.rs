@@ -16,7 +16,8 @@ use standin_leases::{Member, Plant};
 use super::Moves;
 use super::groups::Groups;
 use super::recent::is_failure;
-use super::records::log_and_store;
+use super::records::{View, log_and_store};
+use super::tenures::Tenures;
 use crate::context::Context;
 use crate::quorum::Quorum;
 use crate::quorum::timing::Pace;
@@ -34,6 +35,7 @@ struct Observer<'a> {
     overview: &'a Overview<'a>,
     manual: &'a BTreeMap<IpAddr, (Member, Instant)>,
     groups: &'a Groups,
+    tenures: &'a Tenures,
     withdrawals: &'a BTreeMap<IpAddr, (Member, Obstacle, Instant)>,
     now: Instant,
 }
@@ -91,6 +93,12 @@ impl Evidence for Observer<'_> {
         self.overview.sees_all_nodes()
     }
 
+    /// Other nodes match the entry by the new holder's serial, which follows the address within milliseconds.
+    fn is_arrival_reported(&self, address: IpAddr, holder: Member) -> bool {
+        let entry = self.overview.quorum.membership().list().get(holder);
+        entry.is_some_and(|entry| self.tenures.last_learnt(address, entry.address).is_some())
+    }
+
     fn report_delay(&self) -> Duration {
         REPORT_DELAY
     }
@@ -117,6 +125,20 @@ impl Moves {
             let change = LocalChange { here: overview.quorum.me(), address, acquiring: up };
             history.reason_now(now, change, evidence)
         });
+
+        // A unit may stop so slowly that this node has a new lease when it removes the address.
+        let is_unexplained = matches!(reason, Reason::NotTaken(_) | Reason::Ineligible(_, Obstacle::Unknown));
+        if !up
+            && is_unexplained
+            && let Some(since) = self.lapse_of(now, address, overview)
+        {
+            return self.cause_of_lapse(since, overview).describe(overview.settings.reader());
+        }
+
+        // Whether another node takes the address shows only later.
+        if !up && matches!(reason, Reason::NotTaken(_)) {
+            return "it is no longer assigned to this node".into();
+        }
         self.describe(&reason, overview.settings, overview.host)
     }
 
@@ -335,7 +357,7 @@ impl Moves {
         });
         if !is_local {
             self.history.confirm_release(address, overview.quorum.me());
-            if let Some(since) = self.outages.take_lapse(now, address) {
+            if let Some(since) = self.take_lapse(now, address, overview) {
                 self.history.backdate(address, overview.quorum.me(), since, &Obstacle::NoQuorum);
             }
         }
@@ -404,6 +426,7 @@ impl Moves {
                 overview,
                 manual: &self.manual,
                 groups: &self.groups,
+                tenures: &self.tenures,
                 withdrawals: &self.withdrawals,
                 now,
             },
@@ -458,13 +481,21 @@ impl Moves {
             let is_switching = left.is_some_and(|(_, node)| overview.health.roles().is_switching(now, node));
             let is_failure =
                 is_failure(&one.reason, is_switching) && !self.recent.is_claim_of_reload(&one, overview);
+            let by = self.attribution_of(&one);
+            let serials = self.take_serials(&one, overview);
             let mut entry = self.interpret(now, one, overview);
+            entry.why = entry.why.ordered_by(by);
+            entry.serials = serials;
             self.absence.complete(&mut entry, overview.host);
             self.recent.record(now, &entry, is_failure);
             entries.extend(self.service_gaps.complete(now, entry));
         }
         entries.extend(self.service_gaps.take_complete(now, hurry));
-        for entry in self.service_gaps.take_ended(now, self.history.has_moves() && !hurry) {
+        for mut entry in self.service_gaps.take_ended(now, self.history.has_moves() && !hurry) {
+            entry.adopt_present_serial(overview);
+            if self.outages.had_quorum_during(&entry) {
+                entry.view = View::Whole;
+            }
             self.recent.record(now, &entry, entry.is_outage);
             entries.push(entry);
         }

@@ -1,16 +1,19 @@
 //! The history of moves. `holders` finds out who serves each address, `outages` what a move meant for the clients, and
 //! `records` logs and stores the result, in the `line_order`.
 //! `recent` keeps what the status shows of it. `service_gaps` adds the times
-//! in which a holder had no service, and `absence` those before this daemon's start. `groups` explains why a group has moved.
+//! in which a holder had no service, and `absence` those before this daemon's start. `groups` explains why a group has moved,
+//! and `orders` who has ordered a move. `tenures` finds the serial numbers by which the nodes match their entries.
 
 mod absence;
 mod groups;
 mod holders;
 mod line_order;
+mod orders;
 mod outages;
 mod recent;
 mod records;
 mod service_gaps;
+mod tenures;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -27,9 +30,11 @@ use standin_leases::node_list::NodeList;
 
 use self::absence::Absence;
 use self::groups::Groups;
+use self::orders::ReportedOrders;
 use self::outages::Outages;
 use self::recent::Recent;
 use self::service_gaps::ServiceGaps;
+use self::tenures::Tenures;
 use crate::api::cause::{Cause, CauseNode, UnixMicros};
 use crate::api::config::Config;
 use crate::api::host::Job;
@@ -57,6 +62,10 @@ pub(crate) struct Moves {
     absence: Absence,
     #[cfg_attr(feature = "serde", serde(default))]
     groups: Groups,
+    #[cfg_attr(feature = "serde", serde(default))]
+    tenures: Tenures,
+    #[cfg_attr(feature = "serde", serde(default))]
+    orders: ReportedOrders,
     /// Why each holder has last ceased to offer an address, and when. The fault may be over by the time of the release.
     #[cfg_attr(feature = "serde", serde(default))]
     withdrawals: BTreeMap<IpAddr, (Member, Obstacle, Instant)>,
@@ -155,6 +164,7 @@ impl Moves {
         self.outages.keep_only(&addresses);
         self.recent.keep_only(&addresses);
         self.service_gaps.keep_only(&addresses);
+        self.tenures.keep_only(&addresses);
     }
 
     pub(crate) fn manual_move(&mut self, now: Instant, address: IpAddr, to: Member) {

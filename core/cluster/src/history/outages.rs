@@ -5,6 +5,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -13,11 +14,12 @@ use standin_leases::Mode;
 use standin_leases::addresses::history::{Move, MoveStage};
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
-use super::records::Entry;
+use super::records::{Entry, View};
+use super::tenures::EntrySerials;
 use super::{Moves, node_at};
 use crate::addresses::Addresses;
-use crate::api::cause::{Blindness, Cause, CauseLabel, Downtime, Mismatch, MoveEvent};
-use crate::quorum::{Changes, Quorum};
+use crate::api::cause::{Blindness, Cause, CauseLabel, Downtime, Mismatch, MoveEvent, Silence};
+use crate::quorum::Changes;
 use crate::reachability::verdict::Verdict;
 use crate::report::Overview;
 use crate::settings::Settings;
@@ -44,6 +46,9 @@ pub(super) struct Outages {
     /// The addresses that their holder had in its first report, so that this node has not seen them arrive.
     found: BTreeSet<IpAddr>,
     gap: Option<Gap>,
+    /// When this node last acquired a lease.
+    #[cfg_attr(feature = "serde", serde(default))]
+    leased_since: Option<Instant>,
     /// The addresses that this node held when its lease last ended, and has not removed yet; with that time.
     lapsed: BTreeMap<IpAddr, Instant>,
 }
@@ -69,6 +74,49 @@ struct Gap {
     /// This daemon did not run at its beginning, and has not seen what the peers did meanwhile.
     #[cfg_attr(feature = "serde", serde(default))]
     was_stalled: bool,
+    /// The peers that were silent at some time in it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    unheard: BTreeSet<IpAddr>,
+    /// This node's interfaces, if at some time in it none had a link.
+    #[cfg_attr(feature = "serde", serde(default))]
+    without_link: Vec<String>,
+}
+
+impl Gap {
+    /// Notes what this node lacks while it has no quorum.
+    fn note_silence(&mut self, now: Instant, peers: &Peers, addresses: &Addresses) {
+        for (at, peer) in peers.iter() {
+            // A lease ends before a silent peer counts as down.
+            let is_overdue = peer.heard.is_some_and(|heard| now.since(heard).times(2) > peer.requested);
+            if !peer.up || is_overdue {
+                self.unheard.insert(at);
+            }
+        }
+
+        if self.without_link.is_empty() && addresses.local().has_no_link() {
+            let interfaces = addresses.local().interfaces();
+            self.without_link = interfaces.into_iter().map(|interface| interface.name).collect();
+        }
+    }
+
+    fn silence(&self, settings: &Settings) -> Option<Box<Silence>> {
+        if self.unheard.is_empty() {
+            return None;
+        }
+
+        Some(Box::new(Silence {
+            observer: node_at(settings.endpoint.ip(), settings),
+            unheard: self.unheard.iter().map(|at| node_at(*at, settings)).collect(),
+            without_link: self.without_link.clone(),
+        }))
+    }
+
+    /// Whether a holder that has seemed lost really was. If the same daemon is back, only the network may have failed.
+    fn has_lost(&self, holder: IpAddr, peers: &Peers) -> bool {
+        let Some(peer) = peers.get(holder) else { return true };
+        let has_restarted = peer.appeared > self.since;
+        self.without_link.is_empty() && (!peer.up || has_restarted)
+    }
 }
 
 /// How much this node has seen of a move.
@@ -102,10 +150,17 @@ impl Outages {
         self.gap.as_ref().filter(|gap| gap.until == Instant::NEVER).map(|gap| gap.since)
     }
 
-    /// This node has removed an address. Returns when its lease ended, if that is why: the next may have begun already.
-    pub(super) fn take_lapse(&mut self, now: Instant, address: IpAddr) -> Option<Instant> {
-        let is_recent = self.gap.as_ref().is_some_and(|gap| now.since(gap.until) < PROMPT);
-        self.lapsed.remove(&address).filter(|_| is_recent)
+    /// Whether one lease of this node has lasted from the beginning of an entry's downtime until its end.
+    pub(super) fn had_quorum_during(&self, entry: &Entry) -> bool {
+        self.leased_since.is_some_and(|since| since <= entry.down_since)
+            && self.without_quorum_since().is_none_or(|lost| lost > entry.ended)
+    }
+
+    /// Notes that an address has been down at least `since` then, and that no node has served it since this daemon's start.
+    pub(super) fn down_from_start(&mut self, address: IpAddr, since: Instant) {
+        let ongoing =
+            Ongoing { since, downtime: Downtime::AtLeast, holder: None, cause: CauseLabel::Unknown };
+        self.ongoing.insert(address, ongoing);
     }
 
     /// An entry is complete. It may have grown by the start of a service.
@@ -129,7 +184,7 @@ impl Moves {
         peers: &Peers,
         addresses: &Addresses,
     ) {
-        let Outages { gap, lapsed, .. } = &mut self.outages;
+        let Outages { gap, lapsed, leased_since, .. } = &mut self.outages;
         if let Some(since) = changes.ended {
             *lapsed = addresses.local().held().map(|place| (place.address, since)).collect();
             // A quorum that was too short for any move to be recorded does not end a gap.
@@ -138,12 +193,63 @@ impl Moves {
             } else {
                 let leased = peers.iter().filter(|(_, peer)| peer.leased);
                 let leases = leased.map(|(at, peer)| (at, peer.incarnation())).collect();
-                *gap =
-                    Some(Gap { since, until: Instant::NEVER, leases, was_stalled: now.since(since) > BRIEF });
+                *gap = Some(Gap {
+                    since,
+                    until: Instant::NEVER,
+                    leases,
+                    was_stalled: now.since(since) > BRIEF,
+                    unheard: BTreeSet::new(),
+                    without_link: Vec::new(),
+                });
             }
         }
-        if let Some(gap) = gap.as_mut().filter(|_| changes.acquired) {
-            gap.until = now;
+
+        if let Some(gap) = gap
+            && gap.until == Instant::NEVER
+        {
+            gap.note_silence(now, peers, addresses);
+        }
+
+        if changes.acquired {
+            *leased_since = Some(now);
+            if let Some(gap) = gap {
+                gap.until = now;
+            }
+        }
+    }
+
+    /// When this node's lease ended, if that is why it removes an address now. The next lease may have begun already.
+    pub(super) fn lapse_of(&self, now: Instant, address: IpAddr, overview: &Overview<'_>) -> Option<Instant> {
+        let since = *self.outages.lapsed.get(&address)?;
+        let gap = self.outages.gap.as_ref()?;
+
+        // The address stays until its units have stopped, unless it has been assigned to this node again.
+        let is_reassigned = self.tenures.last_learnt(address, overview.settings.endpoint.ip()) > Some(since);
+        let stopping =
+            if is_reassigned { Duration::ZERO } else { overview.addresses.services().stop_timeout(address) };
+        (now.since(gap.until) < PROMPT + stopping).then_some(since)
+    }
+
+    /// The same once the address has been removed.
+    pub(super) fn take_lapse(
+        &mut self,
+        now: Instant,
+        address: IpAddr,
+        overview: &Overview<'_>,
+    ) -> Option<Instant> {
+        let since = self.lapse_of(now, address, overview);
+        self.outages.lapsed.remove(&address);
+        since
+    }
+
+    /// Why this node's lease has `ended` then.
+    pub(super) fn cause_of_lapse(&self, ended: Instant, overview: &Overview<'_>) -> Cause {
+        let node = self.node(overview.quorum.me(), overview.settings);
+        match overview.pace.last_stall() {
+            Some(stall) if Instant(stall.ended) >= ended => {
+                Cause::Stalled { node, length: Duration(stall.length), tolerated: Duration(stall.tolerated) }
+            }
+            _ => Reason::Ineligible(node, Obstacle::NoQuorum).into(),
         }
     }
 
@@ -166,7 +272,12 @@ impl Moves {
             is_move: to.is_some() && from != to,
             is_outage: to.is_none() || from == to,
             has_left: to.is_some() && from != to && self.history.holder(address) != to,
+            serials: EntrySerials::default(),
+            view: View::Interrupted,
         };
+        if stage == MoveStage::Final && self.outages.had_quorum_during(&entry) {
+            entry.view = View::Whole;
+        }
         if matches!(reason, Reason::Restored { .. } | Reason::OtherInterface { .. }) {
             return Entry { event: MoveEvent::Moved, is_move: true, is_outage: false, ..entry };
         }
@@ -174,7 +285,7 @@ impl Moves {
             return Entry { event: MoveEvent::Moved, is_move: true, ..entry };
         }
         if stage == MoveStage::Provisional {
-            return self.provisional_entry(entry, overview.peers, overview.quorum);
+            return self.provisional_entry(entry, overview);
         }
         let outages = &mut self.outages;
         let is_found = outages.found.contains(&address) && !overview.addresses.local().holds(address);
@@ -185,7 +296,8 @@ impl Moves {
         {
             let why = Cause::FoundServing { node: self.node(to, overview.settings) };
             let (event, downtime) = (MoveEvent::HolderKnown, Downtime::Unknown);
-            return Entry { why, event, downtime, is_move: false, is_outage: false, ..entry };
+            let view = View::Result;
+            return Entry { why, event, downtime, view, is_move: false, is_outage: false, ..entry };
         }
         if let Some(Ongoing { since, downtime, holder, cause }) = ongoing {
             entry.is_move = holder != entry.to.map(|(_, to)| to);
@@ -194,7 +306,7 @@ impl Moves {
             entry.downtime = Downtime::Unknown;
         }
         if *reason == Reason::Unobserved && !entry.is_move {
-            entry.why = Cause::DaemonNotRunning;
+            entry.why = if to.is_none() { Cause::UnservedAtStart } else { Cause::DaemonNotRunning };
             entry.is_outage = to.is_none();
         } else if *reason == Reason::Unobserved && to == Some(overview.quorum.me()) {
             entry.why = Cause::NoHolderAtStart;
@@ -212,7 +324,7 @@ impl Moves {
             entry.down_since = entry.down_since.min(since);
         }
         let sight = self.sight(&entry, earliest, is_found, overview.peers);
-        apply_sight(&mut entry, reason, sight, overview.settings, overview.peers, overview.quorum);
+        apply_sight(&mut entry, reason, sight, self.outages.gap.as_ref(), overview);
         name_stall(&mut entry, reason, overview);
         let config = overview.addresses.local().configured(address);
         if config.is_some_and(|config| overview.beacons.was_isolated(config, entry.down_since)) {
@@ -223,6 +335,7 @@ impl Moves {
             }
         }
         name_reunion(&mut entry, reason, overview);
+        entry.view = self.view(&entry, reason, sight, overview.settings);
         if from.is_some() {
             entry.began = entry.down_since;
         }
@@ -236,10 +349,31 @@ impl Moves {
         entry
     }
 
-    fn provisional_entry(&self, entry: Entry, peers: &Peers, quorum: &Quorum) -> Entry {
+    fn view(&self, entry: &Entry, reason: &Reason, sight: Sight, settings: &Settings) -> View {
+        let was_elsewhere = entry.from.is_some_and(|(_, from)| from != settings.endpoint.ip());
+        let was_out_of_sight = was_elsewhere && matches!(sight, Sight::CutOff(_) | Sight::Partial);
+        if *reason == Reason::Unobserved || was_out_of_sight {
+            return View::Result;
+        }
+
+        // A node of a pair has a quorum even while it is cut off.
+        let was_apart = matches!(entry.why, Cause::WhileIsolated { .. } | Cause::PartnerMayHaveServed);
+        if sight == Sight::Full && !was_apart && self.outages.had_quorum_during(entry) {
+            View::Whole
+        } else {
+            View::Interrupted
+        }
+    }
+
+    fn provisional_entry(&self, entry: Entry, overview: &Overview<'_>) -> Entry {
+        let Overview { peers, quorum, settings, .. } = overview;
         let (reached, nodes) = peers.counts();
+        let down = peers.iter().filter(|(_, peer)| !peer.up);
         let why = match quorum.leases().lease_end() {
-            None => Cause::QuorumLost { reached, nodes },
+            None => {
+                let unheard = down.map(|(at, _)| node_at(at, settings)).collect();
+                Cause::QuorumLost { reached, nodes, unheard }
+            }
             Some(_) if quorum.mode() == Mode::Pair => Cause::PartnerUnreachable,
             Some(_) => Cause::NodeUnreachable,
         };
@@ -259,7 +393,7 @@ impl Moves {
     fn sight(&self, entry: &Entry, earliest: Instant, is_found: bool, peers: &Peers) -> Sight {
         let gap = self.outages.gap.as_ref().filter(|gap| gap.since <= entry.ended && earliest < gap.until);
         let others = if entry.stage == MoveStage::Resolved { Sight::Partial } else { Sight::Full };
-        let Some(Gap { since, until, leases, was_stalled }) = gap else { return others };
+        let Some(Gap { since, until, leases, was_stalled, .. }) = gap else { return others };
         let has_kept = |(at, incarnation): &(IpAddr, u64)| {
             peers.get(*at).is_some_and(|peer| peer.leased && peer.incarnation() == *incarnation)
         };
@@ -386,14 +520,8 @@ fn has_clock_stopped(lapse: Instant, peers: &Peers) -> bool {
             .all(|peer| peer.clock_lead.last_leap.is_some_and(|at| lapse.since(at) < PROMPT + peer.requested))
 }
 
-fn apply_sight(
-    entry: &mut Entry,
-    reason: &Reason,
-    sight: Sight,
-    settings: &Settings,
-    peers: &Peers,
-    quorum: &Quorum,
-) {
+fn apply_sight(entry: &mut Entry, reason: &Reason, sight: Sight, gap: Option<&Gap>, overview: &Overview<'_>) {
+    let Overview { settings, peers, quorum, .. } = overview;
     let from = entry.from.map(|(_, from)| from);
     let was_local = from == Some(settings.endpoint.ip());
     let peer = from.and_then(|from| peers.get(from));
@@ -414,7 +542,12 @@ fn apply_sight(
             entry.down_since = entry.down_since.min(since);
             if quorum.mode() == Mode::Majority {
                 entry.is_outage = true;
-                entry.why = Cause::NoQuorum { cause: seemed_lost.then(|| Box::new(entry.why.clone())) };
+                let was_lost =
+                    seemed_lost && gap.zip(from).is_some_and(|(gap, from)| gap.has_lost(from, peers));
+                entry.why = Cause::NoQuorum {
+                    cause: was_lost.then(|| Box::new(entry.why.clone())),
+                    silence: gap.and_then(|gap| gap.silence(settings)),
+                };
                 entry.cause = CauseLabel::NoMajority;
             }
         }

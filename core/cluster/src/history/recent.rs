@@ -8,7 +8,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::addresses::history::Move;
 use standin_leases::addresses::reason::{Obstacle, Reason};
 
-use super::records::Entry;
+use super::records::{Entry, View};
 use crate::api::cause::{Cause, CauseLabel, Downtime, LastMove, MoveEvent};
 use crate::api::notice::Notice;
 use crate::api::risks::RECENT_MINUTES;
@@ -92,7 +92,9 @@ impl Recent {
         if unplanned {
             one.failure.clone_from(if has_returned { &one.last.why } else { &entry.why });
         }
+        let before = entry.view == View::Result;
         one.last = LastMove {
+            before,
             from,
             to,
             why: entry.why.clone(),
@@ -100,7 +102,7 @@ impl Recent {
             unplanned,
             ..LastMove::default()
         };
-        one.began = entry.began;
+        one.began = if before { entry.ended } else { entry.began };
         one.failovers.retain(|at| now.since(*at) < WINDOW);
         one.failovers.extend(unplanned.then_some(now));
         self.revision += 1;

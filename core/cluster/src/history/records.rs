@@ -10,6 +10,7 @@ use standin_leases::addresses::history::MoveStage;
 
 use super::line_order::Place;
 use super::node_at;
+use super::tenures::EntrySerials;
 use crate::api::cause::{Cause, CauseLabel, Downtime, MoveEvent, MoveLine};
 use crate::api::host::{Job, MoveRecord};
 use crate::api::notice::Notice;
@@ -43,6 +44,23 @@ pub(super) struct Entry {
     pub(super) is_outage: bool,
     /// The address has left `to` before this entry was complete.
     pub(super) has_left: bool,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) serials: EntrySerials,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(super) view: View,
+}
+
+/// How much of an entry this node has seen itself.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(super) enum View {
+    /// It had a quorum and heard the cluster throughout.
+    Whole,
+    /// It knows when the entry began, but has lacked one of those.
+    #[default]
+    Interrupted,
+    /// It has only found the result, and knows that the address left before the entry `ended`.
+    Result,
 }
 
 /// What the entries of one log line have in common.
@@ -67,7 +85,7 @@ pub(super) fn log_and_store(
     let mut records = Vec::new();
     for entry in entries {
         let Entry { address, from, to, why, event, downtime, has_left, .. } = entry;
-        let at_most = !matches!(downtime, Downtime::Measured | Downtime::Unknown);
+        let at_most = !matches!(downtime, Downtime::Measured | Downtime::Unknown | Downtime::AtLeast);
         let downtime = if downtime == Downtime::UnfinishedBound { Downtime::Unknown } else { downtime };
         let time =
             (downtime != Downtime::Unknown).then(|| entry.ended.since(entry.down_since) + entry.before_start);
@@ -91,8 +109,17 @@ pub(super) fn log_and_store(
             stage: entry.stage,
             is_move: entry.is_move,
             is_outage: entry.is_outage,
+            from_serial: entry.serials.from,
+            to_serial: entry.serials.to,
+            had_quorum: entry.view == View::Whole,
+            at_least: downtime == Downtime::AtLeast,
+            ended_micros: host.unix_micros(entry.ended),
         });
     }
+
+    // A recording has other texts, and must yield the same order.
+    let mut lines = Vec::from_iter(lines);
+    lines.sort_by_key(|(line, (addresses, _))| line.why.attribution().and(addresses.first().copied()));
     for (line, (addresses, longest)) in lines {
         cx.notice(line.notice(addresses, longest, settings));
     }

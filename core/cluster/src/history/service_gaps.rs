@@ -14,7 +14,8 @@ use standin_leases::Member;
 use standin_leases::addresses::history::MoveStage;
 
 use super::Moves;
-use super::records::{Entry, Host};
+use super::records::{Entry, Host, View};
+use super::tenures::EntrySerials;
 use crate::api::cause::{Cause, CauseLabel, Downtime, MoveEvent};
 use crate::api::service_types::{MissingService, ServiceOutage};
 use crate::api::status::{Status, Warning};
@@ -197,6 +198,8 @@ impl Gap {
             is_move: false,
             is_outage: self.outage.failed,
             has_left: false,
+            serials: EntrySerials::default(),
+            view: View::Interrupted,
         }
     }
 }
@@ -247,6 +250,11 @@ impl Moves {
             .chain(self.service_gaps.down_since.keys().copied())
             .collect();
         for address in addresses {
+            // The holder that the last daemon has stored may have lost the address long ago.
+            if self.history.is_stale(address) {
+                continue;
+            }
+
             let holder = self.history.holder(address);
             // Without the holder's report a gap ends, but the address has not become available.
             let is_unknown =

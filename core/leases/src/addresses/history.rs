@@ -92,6 +92,11 @@ pub trait Evidence {
         true
     }
 
+    /// Whether the new holder of an address has reported all that the entry of its arrival needs.
+    fn is_arrival_reported(&self, _address: IpAddr, _holder: Member) -> bool {
+        true
+    }
+
     /// How long after releasing an address a node may report why. A later obstacle is not the cause.
     fn report_delay(&self) -> Duration {
         SETTLE_TIME
@@ -230,6 +235,11 @@ impl History {
     /// The holder that was last observed.
     pub fn holder(&self, address: IpAddr) -> Option<Member> {
         self.holders.get(&address).copied().flatten()
+    }
+
+    /// Whether the [`holder`](Self::holder) of an address is known only from an earlier run of the daemon.
+    pub fn is_stale(&self, address: IpAddr) -> bool {
+        self.stale.contains(&address)
     }
 
     /// Notes that a node certainly does not have an address now. If the address returns to it, that was an outage.
@@ -415,6 +425,9 @@ impl History {
         for (&address, pending) in self.pending.iter().rev() {
             if pending.is_shutdown_handover_by(node) {
                 let Some(holder) = self.holder(address) else { return false };
+                if !evidence.is_arrival_reported(address, holder) {
+                    return false;
+                }
                 arrived.push((address, holder));
             }
         }

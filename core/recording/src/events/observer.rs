@@ -148,7 +148,8 @@ fn configured(cluster: &Cluster) -> Event {
 
 fn moved(one: &MoveRecord) -> Event {
     let MoveRecord { address, from_address: from, to_address: to, unix_micros, at_most, .. } = *one;
-    let downtime = one.downtime.map(|time| time.0);
+    // A lower bound does not tell when the outage began.
+    let downtime = if one.at_least { None } else { one.downtime.map(|time| time.0) };
     Event::Moved(Move { address, from, to, unix_micros, downtime, at_most }.into())
 }
 

@@ -22,6 +22,8 @@ const HISTORY_TIMEOUT: Duration = Duration::from_millis(300);
 #[derive(PartialEq, Eq)]
 pub(in crate::command) struct ShownMove {
     time: String,
+    /// This node has not seen the move, and only knows that it was before that time.
+    before: bool,
     from_address: Option<IpAddr>,
     to_address: Option<IpAddr>,
     why: Cause,
@@ -32,7 +34,13 @@ impl ShownMove {
     pub(in crate::command) fn of(address: &AddressStatus) -> Option<Self> {
         let last = address.last_move.as_ref()?;
         let time = table::timestamp_of(last.unix_micros);
-        Some(Self { time, from_address: last.from, to_address: last.to, why: last.why.clone() })
+        Some(Self {
+            time,
+            before: last.before,
+            from_address: last.from,
+            to_address: last.to,
+            why: last.why.clone(),
+        })
     }
 
     /// `from web1 to web2: REASON`.
@@ -43,6 +51,7 @@ impl ShownMove {
     pub(in crate::command) fn to_json(&self) -> MoveJson {
         MoveJson {
             time: self.time.clone(),
+            or_before: self.before,
             from_address: self.from_address,
             to_address: self.to_address,
             why: self.why.describe(instance::operator()),
@@ -78,10 +87,11 @@ pub(super) fn find(status: &Status, socket: &Path) -> BTreeMap<IpAddr, ShownMove
         records.retain(|one| one.stage == MoveStage::Final);
         // The first placement is no move.
         if records.iter().any(|one| one.from_address.is_some())
-            && let Some(Record { moved, from_address, to_address, .. }) = records.pop()
+            && let Some(Record { moved, from_address, to_address, at_most, .. }) = records.pop()
         {
             all.entry(address).or_insert(ShownMove {
                 time: moved.time,
+                before: moved.why.is_unobserved() && from_address.is_some() && !at_most,
                 from_address,
                 to_address,
                 why: moved.why,
@@ -106,12 +116,17 @@ pub(super) fn print(status: &Status, moves: &BTreeMap<IpAddr, ShownMove>) -> boo
             continue;
         }
         let why = one.why.describe(instance::operator());
-        groups.entry((table::moment(&one.time), one.ends(status), why, &one.why)).or_default().push(*address);
+        let group = (table::moment(&one.time), one.before, one.ends(status), why, &one.why);
+        groups.entry(group).or_default().push(*address);
     }
-    for ((time, ends, why, cause), addresses) in &groups {
+    for ((time, before, ends, why, cause), addresses) in &groups {
         let seconds = || humantime::parse_rfc3339_weak(time).ok()?.elapsed().ok()?.as_secs().try_into().ok();
-        let ago = seconds().map(|seconds| format!(" ({} ago)", rounded_up(seconds))).unwrap_or_default();
-        let what = format!("Last move of {}: {time} UTC{ago}, {ends}", joined(addresses, ", "));
+        let when = match seconds() {
+            _ if *before => format!("before {time} UTC"),
+            Some(seconds) => format!("{time} UTC ({} ago)", rounded_up(seconds)),
+            None => format!("{time} UTC"),
+        };
+        let what = format!("Last move of {}: {when}, {ends}", joined(addresses, ", "));
         if terminal::is_terminal() {
             table::item(format_args!("{what}."));
             table::cause(if is_shown_as_problem(status, cause) { "" } else { why });

@@ -16,6 +16,8 @@ use super::Cause;
 pub struct LastMove {
     /// When it began, in microseconds since 1970.
     pub unix_micros: i64,
+    /// This node has not seen the move, and only knows that it was before that time.
+    pub before: bool,
     /// How long ago that is.
     pub seconds_ago: u32,
     /// The node that had the address.
@@ -39,11 +41,13 @@ mod socket {
 
     use super::{Cause, CauseLabel};
 
-    /// 0.8.0 neither sends nor reads `reason`.
+    /// 0.8.0 neither sends nor reads `reason` and `before`.
     #[derive(Default, serde::Serialize, serde::Deserialize)]
     #[serde(default)]
     pub(super) struct LastMove {
         unix_micros: i64,
+        #[serde(skip_serializing_if = "core::ops::Not::not")]
+        before: bool,
         seconds_ago: u32,
         from: Option<IpAddr>,
         to: Option<IpAddr>,
@@ -56,17 +60,18 @@ mod socket {
 
     impl From<super::LastMove> for LastMove {
         fn from(last: super::LastMove) -> Self {
-            let super::LastMove { unix_micros, seconds_ago, from, to, why: reason, cause, unplanned } = last;
+            let super::LastMove { unix_micros, before, seconds_ago, from, to, why: reason, cause, unplanned } =
+                last;
             let why = reason.describe(Reader::OPERATOR);
-            Self { unix_micros, seconds_ago, from, to, why, cause, unplanned, reason: Some(reason) }
+            Self { unix_micros, before, seconds_ago, from, to, why, cause, unplanned, reason: Some(reason) }
         }
     }
 
     impl From<LastMove> for super::LastMove {
         fn from(last: LastMove) -> Self {
-            let LastMove { unix_micros, seconds_ago, from, to, why, cause, unplanned, reason } = last;
+            let LastMove { unix_micros, before, seconds_ago, from, to, why, cause, unplanned, reason } = last;
             let why = reason.unwrap_or_else(|| Cause::of_reported(&why));
-            Self { unix_micros, seconds_ago, from, to, why, cause, unplanned }
+            Self { unix_micros, before, seconds_ago, from, to, why, cause, unplanned }
         }
     }
 }

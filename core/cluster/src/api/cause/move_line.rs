@@ -43,6 +43,8 @@ pub enum Downtime {
     Unknown,
     /// Unknown, because it lasts. It may have begun later than recorded.
     UnfinishedBound,
+    /// It began before this node could observe it.
+    AtLeast,
 }
 
 impl Downtime {

@@ -117,6 +117,26 @@ mod json {
         let inferred = |obstacle| json!({ "kind": "inferred", "reason": { "ineligible": [node, obstacle] } });
         for (cause, stored) in [
             (Cause::UnservedAtStart, json!({ "kind": "unserved-at-start" })),
+            (Cause::NoQuorum { cause: None, silence: None }, json!({ "kind": "no-quorum", "cause": null })),
+            (
+                Cause::NoQuorum {
+                    cause: None,
+                    silence: Some(Box::new(Silence {
+                        observer: CauseNode::Host { address: address(1), name: Some("web1".into()) },
+                        unheard: [CauseNode::Host { address: address(2), name: None }].into(),
+                        without_link: ["eth0".into()].into(),
+                    })),
+                },
+                json!({
+                    "kind": "no-quorum",
+                    "cause": null,
+                    "silence": {
+                        "observer": node,
+                        "unheard": [{ "address": "10.0.0.2" }],
+                        "without_link": ["eth0"],
+                    },
+                }),
+            ),
             (because(Obstacle::ShuttingDown), inferred(json!("shutting-down"))),
             (
                 because(Obstacle::Lost { heard: Some(UnixMicros(1_000)) }),
