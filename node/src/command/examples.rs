@@ -18,7 +18,9 @@ pub(super) const WHY: &str = "Examples:
   # List the latest moves of all addresses
   standin why
   # List the moves of one address, with their causes and downtime
-  standin why 192.0.2.10";
+  standin why 192.0.2.10
+  # What has happened during the night?
+  standin why --since 12h";
 
 pub(super) const CHECK: &str = "Examples:
   # Test this host before the first start or a reload
@@ -71,7 +73,9 @@ pub(super) const INCIDENT_SAVE: &str = "Examples:
   standin incident save --last 10m --output recent.rec";
 
 pub(super) const REPLAY: &str = "Examples:
-  # Show what happened in a file of `standin incident save`
+  # Show what happened in an incident of `standin incident list`
+  standin replay 20261226T203459Z
+  # The same for a file of `standin incident save`
   standin replay outage.rec
   # Write its timeline for a browser
   standin replay outage.rec --html outage.html";
@@ -86,7 +90,7 @@ pub(super) const FORCE_QUORUM: &str = "Examples:
 
 pub(super) const DRAIN: &str = "Examples:
   # Take web2 out of service for half an hour
-  standin drain web2 --for 30m
+  standin drain web2 --for 30m --reason 'new kernel'
   # Take this host out of service until `standin undrain`
   standin drain";
 

@@ -13,6 +13,7 @@ use crate::runtime::cluster_key::key_file::Existing;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use standin_core::text::parse_duration;
 
+use super::attribution::Reason;
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
@@ -100,13 +101,9 @@ enum Command {
     /// Print changes as they happen, until interrupted
     #[command(after_help = examples::WATCH)]
     Watch,
-    /// Show when and why addresses moved, as seen by this node
+    /// Show when and why addresses moved, and how long they were down
     #[command(after_help = examples::WHY)]
-    Why {
-        /// The address, with or without its prefix length [default: all]
-        #[arg(value_parser = address)]
-        address: Option<IpAddr>,
-    },
+    Why(why::Why),
     /// Validate the configuration file, and test this host, its health checks and the way to the other nodes
     #[command(after_help = examples::CHECK)]
     Check(check::Check),
@@ -184,6 +181,8 @@ enum Command {
         /// Exit with 1 if the drain cannot be stored, and so would not outlast a restart. By default that is only a warning
         #[arg(long)]
         persist: bool,
+        #[command(flatten)]
+        reason: Reason,
     },
     /// If this host is drained, keep it drained after its next start; used by upgrades
     #[command(hide = true)]
@@ -203,6 +202,8 @@ enum Command {
         /// Resume automatically after this time, such as `10m` or `1h30m`
         #[arg(long = "for", value_name = "TIME", value_parser = seconds)]
         seconds: Option<u32>,
+        #[command(flatten)]
+        reason: Reason,
     },
     /// End a pause
     #[command(after_help = examples::RESUME)]
@@ -215,6 +216,8 @@ enum Command {
         address: IpAddr,
         /// The node's name, its IP address, or its number (from 0)
         node: String,
+        #[command(flatten)]
+        reason: Reason,
     },
     /// End the pin that `standin move` has left, and say whether a failback follows
     #[command(after_help = examples::UNPIN)]
@@ -280,7 +283,7 @@ const fn only_prints(command: &Command) -> bool {
         Command::Status { .. }
             | Command::Addresses
             | Command::Watch
-            | Command::Why { .. }
+            | Command::Why(_)
             | Command::Check(_)
             | Command::Plan { .. }
             | Command::Import { output: None, .. }
@@ -314,7 +317,7 @@ fn run(arguments: &Arguments) -> Outcome {
         }
         Command::Addresses => Ok(status::addresses(&snapshot()?, json)),
         Command::Watch => watch::watch(arguments.socket.as_deref(), json),
-        Command::Why { address } => why::why(*address, arguments.socket.as_deref(), json),
+        Command::Why(args) => why::why(args, arguments.socket.as_deref(), json),
         Command::Check(args) => check::check(args, arguments.socket.as_deref(), json),
         Command::Import { files, output, overwrite, with_key: _, nodes } => {
             import_command::import(files, nodes, output.as_deref(), *overwrite, json)
@@ -330,21 +333,27 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Plan { file, run_checks } => plan::plan(&snapshot()?, file.as_deref(), *run_checks, json),
         Command::Rehearse(args) => rehearse(args, arguments.socket.as_deref(), json),
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
-        Command::Replay(args) => replay::replay(args, json),
+        Command::Replay(args) => replay::replay(args, arguments.socket.as_deref(), json),
         Command::Reload { force } => reload::reload(&mut client()?, *force, json),
-        Command::Drain { node: None, seconds, .. } if is_stopped() => drain_mark::store(*seconds, json),
-        Command::Undrain { node: None } if drain_mark::exists() && is_stopped() => drain_mark::remove(json),
-        Command::Drain { node, seconds, force, persist } => {
-            let options = drain::Options { seconds: *seconds, force: *force, must_persist: *persist };
-            drain::drain(&mut client()?, node.as_deref(), options, json)
+        Command::Drain { node: None, seconds, reason, .. } if is_stopped() => {
+            drain_mark::store(*seconds, reason.attribution(), json)
         }
-        Command::Pause { seconds } => pause::pause(&mut client()?, *seconds, json),
+        Command::Undrain { node: None } if drain_mark::exists() && is_stopped() => drain_mark::remove(json),
+        Command::Drain { node, seconds, force, persist, reason } => {
+            let options = drain::Options { seconds: *seconds, force: *force, must_persist: *persist };
+            drain::drain(&mut client()?, node.as_deref(), options, &reason.attribution(), json)
+        }
+        Command::Pause { seconds, reason } => {
+            pause::pause(&mut client()?, *seconds, &reason.attribution(), json)
+        }
         Command::Resume => pause::resume(&mut client()?, json),
         Command::ForceQuorum(options) => force_quorum(client, options, json),
         Command::KeepDrain => drain::keep(&mut client()?),
         Command::StopEndsQuorum => quorum::stop_ends_quorum(&mut client()?),
         Command::Undrain { node } => drain::undrain(&mut client()?, node.as_deref(), json),
-        Command::Move { address, node } => move_address::move_address(&mut client()?, *address, node, json),
+        Command::Move { address, node, reason } => {
+            move_address::move_address(&mut client()?, *address, node, &reason.attribution(), json)
+        }
         Command::Unpin(args) => unpin::unpin(&mut client()?, args, json),
         Command::DrillHost => drill::serve(arguments.socket.as_deref()),
         Command::Drill(args) => drill::drill(args, arguments.socket.as_deref(), json),

@@ -1,16 +1,20 @@
 //! What is printed: columns for people, objects for programs.
 
 use std::fmt::Display;
-use std::io::{self, Write as _};
+use std::io::{self, BufWriter, Write as _};
 use std::iter::once;
 use std::process::exit;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use serde::Serialize;
+
 use super::failure::{OUT, WELL};
 use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
 pub(super) use crate::report::times::{moment, timestamp_of};
+
+const JSON_VERSION: u32 = 1;
 
 /// Whether the command has nothing to do but print.
 static ONLY_PRINTS: AtomicBool = AtomicBool::new(false);
@@ -74,8 +78,25 @@ pub(super) fn indented(text: &str) {
 
 /// One JSON object on a line of its own, with the version of its form.
 pub(crate) fn print_json(mut object: serde_json::Value) {
-    object["version"] = 1.into();
+    object["version"] = JSON_VERSION.into();
     say(object);
+}
+
+/// The same for an object that is too large to be built in memory.
+pub(super) fn print_large_json(object: &impl Serialize) {
+    #[derive(Serialize)]
+    struct Versioned<T> {
+        #[serde(flatten)]
+        object: T,
+        version: u32,
+    }
+
+    write_with(|| {
+        let mut out = BufWriter::new(io::stdout().lock());
+        serde_json::to_writer(&mut out, &Versioned { object, version: JSON_VERSION })?;
+        writeln!(out)?;
+        out.flush()
+    });
 }
 
 /// Prints wrapped text. A command in backticks stays on one line.
@@ -141,10 +162,14 @@ pub(crate) fn say(line: impl Display) {
 }
 
 fn write_lines(lines: &[String]) {
+    write_with(|| lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")));
+}
+
+fn write_with(write: impl FnOnce() -> io::Result<()>) {
     if has_lost_output() {
         return;
     }
-    let Err(error) = lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")) else { return };
+    let Err(error) = write() else { return };
     let has_no_reader = error.kind() == io::ErrorKind::BrokenPipe;
     if !has_no_reader {
         let _ = writeln!(io::stderr(), "standin: cannot write to standard output: {error}");

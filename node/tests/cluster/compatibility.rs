@@ -122,7 +122,7 @@ fn a_pair_of_b17b3e73_remembers_its_failed_start_and_when_it_stopped() {
     shows(|| standin(&bed, 0, "status --json"), "failed_start");
     // A clock that is behind the sample gives no bound.
     if SystemTime::now() > UNIX_EPOCH + Duration::from_secs(1_798_973_583) {
-        shows(|| standin(&bed, 0, "why 10.89.1.10"), "<= ");
+        shows(|| standin(&bed, 0, "why 10.89.1.10"), "down for at most ");
     }
     assert!(standin(&bed, 0, "why 10.89.1.10").contains("check web has failed"));
     assert!(
@@ -183,7 +183,7 @@ fn restored_cluster_of_0_8_0(name: &str) -> Option<Testbed> {
 
     bed.start_all().unwrap();
     for node in 0..NODES {
-        shows(|| standin(&bed, node, "why 10.89.1.10"), "10.89.1.10 is served by node");
+        shows(|| standin(&bed, node, "why 10.89.1.10"), "10.89.1.10 is served by ");
     }
     Some(bed)
 }
@@ -203,10 +203,12 @@ fn a_cluster_of_aa9f721d_starts_with_its_identity_moves_and_drain() {
     }
 
     // The rows include a check's private output.
-    let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
     let why = standin(&bed, 0, "why 10.89.1.10");
     for row in sample_of_0_8_0("why.txt").lines().filter(|line| line.starts_with("2027-")) {
-        assert!(words(&why).contains(&words(row)), "no {row:?} in\n{why}");
+        let (time, columns) = row.split_once("  ").unwrap();
+        let (_, cause) = columns.rsplit_once("  ").unwrap();
+        let is_shown = why.lines().any(|line| line.starts_with(time) && line.ends_with(cause));
+        assert!(is_shown, "no {row:?} in\n{why}");
     }
 
     shell(&bed, 2, &format!("{STANDIN} undrain"));

@@ -84,7 +84,8 @@ fn names_and_fragments_arrive_by_reload_and_move_nothing() {
     assert!(standin(&bed, 0, "drain wbe2").contains("did you mean web2?"));
     assert!(standin(&bed, 0, "drain WEB2").contains(&format!("Node web2 ({second}) is drained")));
     shows(|| shell(&bed, 1, "cat /run/hooks || true"), "down web2");
-    shows(|| standin(&bed, 0, "why 10.78.1.1"), &format!("node web2 ({second}) was drained"));
+    shows(|| standin(&bed, 0, "why 10.78.1.1"), ": web2 was drained");
+    assert!(!standin(&bed, 0, "why 10.78.1.1").contains(&second.to_string()), "a host is named in two ways");
     bed.power_off(1).unwrap();
     shows(|| shell(&bed, 0, "cat /run/hooks || true"), "web1 lost web2");
     shows(|| log(&bed, 0), &format!("node-dead node web2 ({second}) "));
