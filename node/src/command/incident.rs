@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
 use serde_json::{Value, json};
+use standin_cluster::EventDowntime;
 use standin_core::text::parse_duration;
 use standin_recording::collection::{Catalogue, Query};
 use standin_recording::file::{SIZE_MAX, begin, parts};
@@ -16,9 +18,12 @@ use standin_recording::record::{Collection, Record};
 use standin_recording::{printable, utc};
 
 use super::failure::{Failure, Outcome, WELL};
+use super::incident_downtime::{self, Downtimes};
 use super::incident_sources::{Source, ask_all, sources};
 use super::incident_words::{Marked, Names, describe};
-use super::table::{print, print_json, sentence};
+use super::table::{error, print, print_json, sentence};
+use super::why::downtime::{self, Qualifiers};
+use super::why::known::Known;
 use crate::config::words::joined;
 use crate::os::instance;
 use crate::recorder::relay::unix_now;
@@ -32,7 +37,7 @@ const LENGTH_MAX: i64 = 300 * SECOND;
 /// What to do with the incidents.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Incidents {
-    /// Show the incidents that the reachable nodes have recorded
+    /// Show the incidents that the reachable nodes have recorded, with their downtime
     #[command(after_help = super::examples::INCIDENT_LIST)]
     List,
     /// Collect an incident from all reachable nodes into one file, for `standin replay` or a bug report
@@ -65,6 +70,16 @@ struct Incident {
     description: String,
 }
 
+/// An incident in `incident list --json`.
+#[derive(Serialize)]
+struct ListedJson {
+    #[serde(flatten)]
+    incident: Value,
+    down_seconds: Option<f64>,
+    #[serde(flatten)]
+    qualifiers: Qualifiers,
+}
+
 /// What the nodes have answered to the request for their catalogues.
 struct Survey {
     sources: Vec<Source>,
@@ -73,13 +88,33 @@ struct Survey {
     incidents: Vec<Incident>,
 }
 
+/// The recordings of several nodes, as the content of one file.
+struct Collected<'a> {
+    bytes: Vec<u8>,
+    saved: Vec<&'a Source>,
+    /// The other nodes, and why each has supplied nothing.
+    missing: Vec<(&'a Source, String)>,
+}
+
 pub(crate) fn incident(what: &Incidents, socket: Option<&Path>, as_json: bool) -> Outcome {
     let survey = Survey::take(socket)?;
     match what {
-        Incidents::List => survey.list(as_json),
+        Incidents::List => survey.list(&survey.downtimes(socket), as_json),
         Incidents::Save { id, output, last } => survey.save(id.as_deref(), *last, output, as_json)?,
     }
     Ok(WELL)
+}
+
+/// Whether a text has the form of an incident's ID.
+pub(super) fn is_id(text: &str) -> bool {
+    time_of(text).is_some()
+}
+
+/// What `standin incident save ID` would write.
+pub(super) fn collect(id: &str, socket: Option<&Path>) -> Outcome<Vec<u8>> {
+    let survey = Survey::take(socket)?;
+    let incident = survey.find(Some(id))?;
+    Ok(survey.collect(Some(incident), None)?.bytes)
 }
 
 impl Survey {
@@ -103,7 +138,25 @@ impl Survey {
         Ok(Self { sources, answers, incidents: group(events, &names) })
     }
 
-    fn list(&self, as_json: bool) {
+    /// The downtime of each incident.
+    fn downtimes(&self, socket: Option<&Path>) -> Vec<EventDowntime> {
+        if self.incidents.is_empty() {
+            return Vec::new();
+        }
+
+        match Known::read(None, socket) {
+            Ok(known) => {
+                let downtimes = Downtimes::new(&known);
+                self.incidents.iter().map(|incident| downtimes.of(incident.first, incident.last)).collect()
+            }
+            Err(failure) => {
+                error(&format!("downtimes are unknown: {}", failure.what));
+                vec![EventDowntime::Unknown; self.incidents.len()]
+            }
+        }
+    }
+
+    fn list(&self, downtimes: &[EventDowntime], as_json: bool) {
         let note = |answer: &Result<(i64, Catalogue), String>| match answer {
             Ok((_, catalogue)) => (!catalogue.is_recording).then(|| "it is not recording".to_owned()),
             Err(why) => Some(why.clone()),
@@ -114,21 +167,64 @@ impl Survey {
             .zip(&self.answers)
             .filter_map(|(source, it)| Some((source, note(it)?)))
             .collect();
+
+        let rows = self.incidents.iter().zip(downtimes);
         if as_json {
-            let incidents: Vec<_> = self.incidents.iter().map(Incident::to_json).collect();
+            let incidents: Vec<_> = rows
+                .map(|(incident, &downtime)| ListedJson {
+                    incident: incident.to_json(),
+                    down_seconds: downtime::seconds(downtime),
+                    qualifiers: downtime.into(),
+                })
+                .collect();
             return print_json(json!({ "incidents": incidents, "missing": missing_json(&notes) }));
         }
         if self.incidents.is_empty() {
             sentence("No incident has been recorded.");
         } else {
-            let row = |one: &Incident| [one.id(), utc(one.first)[..19].to_owned(), one.description.clone()];
-            print(["ID", "TIME (UTC)", "WHAT HAPPENED"], self.incidents.iter().map(row));
+            let rows = rows.map(|(incident, &downtime)| {
+                let time = utc(incident.first)[..19].to_owned();
+                [incident.id(), time, incident_downtime::describe(downtime), incident.description.clone()]
+            });
+            print(["ID", "TIME (UTC)", "DOWNTIME", "WHAT HAPPENED"], rows);
         }
         notes.iter().for_each(|(source, why)| sentence(format_args!("Note on {}: {why}.", source.name)));
     }
 
     fn save(&self, id: Option<&str>, last: Option<i64>, output: &Path, as_json: bool) -> Outcome<()> {
-        let (incident, now) = (if last.is_some() { None } else { Some(self.find(id)?) }, unix_now());
+        let incident = if last.is_some() { None } else { Some(self.find(id)?) };
+        let Collected { bytes, saved, missing } = self.collect(incident, last)?;
+        create_private(output)
+            .and_then(|mut file| file.write_all(&bytes))
+            .map_err(|error| Failure::refused(format!("{}: {error}", output.display())))?;
+
+        let size = bytes.len();
+        if as_json {
+            let nodes: Vec<Option<IpAddr>> = saved.iter().map(|source| source.node).collect();
+            let (incident, file) = (incident.map(Incident::to_json), output.to_string_lossy());
+            print_json(
+                json!({ "incident": incident, "file": file, "bytes": size, "nodes": nodes, "missing": missing_json(&missing) }),
+            );
+            return Ok(());
+        }
+        let what = incident.map_or_else(
+            || "the most recent time".to_owned(),
+            |one| format!("incident {} ({})", one.id(), one.description),
+        );
+        sentence(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
+        sentence(format_args!(
+            "It has the recordings of {}.",
+            joined(saved.iter().map(|source| &source.name), ", ")
+        ));
+        missing
+            .iter()
+            .for_each(|(source, why)| sentence(format_args!("No recording of {}: {why}.", source.name)));
+        Ok(())
+    }
+
+    /// Fetches the recordings of an incident, or else of the `last` microseconds.
+    fn collect(&self, incident: Option<&Incident>, last: Option<i64>) -> Outcome<Collected<'_>> {
+        let now = unix_now();
         let (from, at, to) = match incident {
             Some(one) => (one.first - BEFORE.0 as i64, one.first, one.last.saturating_add(AFTER.0 as i64)),
             None => (now.saturating_sub(last.unwrap_or(0)), now, i64::MAX),
@@ -162,31 +258,8 @@ impl Survey {
         let head = begin(&Record::Collection(
             Collection { incident: incident.map(|one| one.first), parts: count, missing: absent }.into(),
         ));
-        create_private(output)
-            .and_then(|mut file| file.write_all(&head).and_then(|()| file.write_all(&body)))
-            .map_err(|error| Failure::refused(format!("{}: {error}", output.display())))?;
-        let size = head.len() + body.len();
-        if as_json {
-            let nodes: Vec<Option<IpAddr>> = saved.iter().map(|source| source.node).collect();
-            let (incident, file) = (incident.map(Incident::to_json), output.to_string_lossy());
-            print_json(
-                json!({ "incident": incident, "file": file, "bytes": size, "nodes": nodes, "missing": missing_json(&missing) }),
-            );
-            return Ok(());
-        }
-        let what = incident.map_or_else(
-            || "the most recent time".to_owned(),
-            |one| format!("incident {} ({})", one.id(), one.description),
-        );
-        sentence(format_args!("Saved {what} to {}, {} KiB.", output.display(), size.div_ceil(1024)));
-        sentence(format_args!(
-            "It has the recordings of {}.",
-            joined(saved.iter().map(|source| &source.name), ", ")
-        ));
-        missing
-            .iter()
-            .for_each(|(source, why)| sentence(format_args!("No recording of {}: {why}.", source.name)));
-        Ok(())
+        body.splice(0..0, head);
+        Ok(Collected { bytes: body, saved, missing })
     }
 
     /// An id may be off by a second or two, if it comes from another host or other nodes were reachable then.

@@ -4,6 +4,7 @@
 //! `other_programs` detects other address managers on this host.
 
 mod apply;
+mod attribution;
 mod check;
 mod claims;
 mod client;
@@ -18,6 +19,7 @@ mod help;
 pub mod import;
 mod import_command;
 mod incident;
+mod incident_downtime;
 mod incident_sources;
 mod incident_words;
 mod init;

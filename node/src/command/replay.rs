@@ -1,16 +1,23 @@
 //! `standin replay`: hands recordings to the simulator.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::fd::AsRawFd as _;
+use std::path::{Path, PathBuf};
 
-use super::failure::Outcome;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
+
+use super::failure::{Failure, Outcome};
+use super::incident;
 use super::rehearsal::command::simulator;
+use crate::os::syscalls::memory_file;
 
 /// What to replay, and what to show of it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Replay {
-    /// A file of `standin incident save`; several files of one cluster are joined
-    #[arg(required = true, value_name = "FILE")]
+    /// An ID of `standin incident list`, or a file of `standin incident save`; several of one cluster are joined
+    #[arg(required = true, value_name = "ID|FILE")]
     files: Vec<PathBuf>,
     /// Write a page with all nodes on one timeline
     #[arg(long, value_name = "PAGE")]
@@ -39,7 +46,48 @@ pub(crate) struct Replay {
     state: Vec<String>,
 }
 
-pub(crate) fn replay(args: &Replay, as_json: bool) -> Outcome {
+pub(crate) fn replay(args: &Replay, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let mut words = options(args, as_json);
+    let mut paths = Vec::new();
+    // These stay open until the simulator has ended.
+    let mut collected = Vec::new();
+    for file in &args.files {
+        let Some(id) = incident_id(file) else {
+            paths.push(file.clone());
+            continue;
+        };
+        let recording = inheritable_file(&incident::collect(id, socket)?).map_err(|error| {
+            Failure::refused(format!("cannot hand incident {id} to the simulator: {error}"))
+        })?;
+        paths.push(format!("/proc/self/fd/{}", recording.as_raw_fd()).into());
+        collected.push(recording);
+    }
+
+    if !collected.is_empty() {
+        words.extend(
+            args.files.iter().map(|file| OsString::from_iter(["--called=".as_ref(), file.as_os_str()])),
+        );
+    }
+    words.push("--".into());
+    words.extend(paths.into_iter().map(OsString::from));
+    simulator(&words, None)
+}
+
+/// The argument as an incident's ID, if it has that form and no file has that name.
+fn incident_id(argument: &Path) -> Option<&str> {
+    argument.to_str().filter(|text| incident::is_id(text) && !argument.exists())
+}
+
+/// A file that only this process and its children can open. It has no name, so not even a kill leaves it behind.
+fn inheritable_file(content: &[u8]) -> io::Result<File> {
+    let mut file = memory_file(c"incident")?;
+    file.write_all(content)?;
+    fcntl(&file, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    Ok(file)
+}
+
+/// The simulator's command line without the files.
+fn options(args: &Replay, as_json: bool) -> Vec<OsString> {
     let mut words: Vec<OsString> = vec!["replay".into()];
     let paths = [("--html", &args.html), ("--into-scenario", &args.into_scenario)];
     let paths = paths.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?.as_os_str())));
@@ -54,8 +102,7 @@ pub(crate) fn replay(args: &Replay, as_json: bool) -> Outcome {
     words.extend(
         paths.chain(texts).map(|(name, value)| OsString::from_iter([name.as_ref(), "=".as_ref(), value])),
     );
-    let flags = [("--other-build", args.other_build), ("--json", as_json), ("--", true)];
+    let flags = [("--other-build", args.other_build), ("--json", as_json)];
     words.extend(flags.into_iter().filter(|(_, is_set)| *is_set).map(|(name, _)| name.into()));
-    words.extend(args.files.iter().map(OsString::from));
-    simulator(&words, None)
+    words
 }

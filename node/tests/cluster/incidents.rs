@@ -473,6 +473,7 @@ fn compare_downtimes(failure: &Failure) {
     // The downtime that a replay reports.
     (failure.repair)(&bed);
     shows(|| standin(&bed, 2, "incident list"), &format!("{}; {address} moved to web2", failure.listed));
+    assert_incident_is_listed_with_downtime_and_replays(&bed, address);
     let (account, page) = account_and_page_data(&bed, "");
     let outage =
         array(&account["addresses"][0]["outages"]).iter().rfind(|outage| outage["after"] == 1).unwrap();
@@ -485,6 +486,28 @@ fn compare_downtimes(failure: &Failure) {
     assert_in_time!(replayed < why + DELIVERY, "{figures}");
     let tolerated = (-LATE - injection)..(EARLY + injection);
     assert_in_time!(tolerated.contains(&(why - measured)), "{figures}");
+}
+
+/// The incident in which an address has moved to web2 has the downtime that `standin why` reports, and replays by its ID.
+fn assert_incident_is_listed_with_downtime_and_replays(bed: &Testbed, address: Ipv4Addr) {
+    let listed = || {
+        let list: Value = bed.json(2, "incident list").unwrap();
+        let is_failover =
+            |incident: &&Value| incident["description"].as_str().unwrap().contains("moved to web2");
+        array(&list["incidents"]).iter().rfind(is_failover).unwrap().clone()
+    };
+    let agrees = || listed()["down_seconds"] == last_move(bed, address)["down_seconds"];
+    wait(LIMIT, agrees, || format!("{} against {}", listed(), last_move(bed, address)));
+
+    let incident = listed();
+    let id = incident["id"].as_str().unwrap();
+    let replayed = shell(bed, 2, &format!("{STANDIN} replay {id} --html {SHARED}/by-id.html"));
+    assert_contains(&replayed, "moved from web1 to web2");
+    assert_contains(&shell(bed, 2, &format!("cat {SHARED}/by-id.html")), &format!("standin replay {id}"));
+
+    let of_file = bed.shell(2, &format!("cd /run && echo text >{id} && {STANDIN} replay {id}")).unwrap();
+    assert_eq!(of_file.status, BAD_DATA, "a file of that name comes first: {of_file:?}");
+    assert_contains(&standin(bed, 2, "replay 20200101T000000Z"), "there is no incident 20200101T000000Z");
 }
 
 /// The last move of an address according to web2, or null.
@@ -751,7 +774,7 @@ fn assert_old_incident_is_usable(bed: &Testbed) {
     let outage = "10.89.1.12: 1.020 s at 5.105, moved from 10.89.0.3 to 10.89.0.1";
     assert!(replayed.out.contains(outage), "{replayed:?}");
 
-    assert_contains(&standin(bed, 0, "why 10.89.1.12"), "node 10.89.0.3 was lost");
+    assert_contains(&standin(bed, 0, "why 10.89.1.12"), "10.89.0.3 was lost");
 }
 
 #[test]

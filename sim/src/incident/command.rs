@@ -25,6 +25,9 @@ pub struct Replay {
     /// A file of `standin incident save`; several files of one cluster are joined.
     #[arg(required_unless_present = "each", value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// What to call each file in messages. `standin replay ID` hands over files that have no name.
+    #[arg(long, value_name = "NAME", hide = true)]
+    called: Vec<PathBuf>,
     /// Only compare the decisions, of each file in this directory by itself.
     #[arg(long, value_name = "DIR", exclusive = true)]
     each: Option<PathBuf>,
@@ -59,7 +62,10 @@ impl Replay {
                 return Err(Refusal::file(output, "this would overwrite the recording"));
             }
         }
-        let inputs = self.files.iter().map(|file| read(file)).collect::<Result<Vec<_>, _>>()?;
+        let mut inputs = Vec::new();
+        for (file, name) in self.files.iter().zip(self.names()) {
+            inputs.push(Input::read(file, name).map_err(|error| Refusal::file(name, &error.to_string()))?);
+        }
         let loaded = load(&inputs, self.other_build);
         for problem in &loaded.problems {
             eprint!("{}", fitted(&format!("error: {problem}\n"), &io::stderr()));
@@ -86,6 +92,11 @@ impl Replay {
         Ok(status(incident.stops(), &incident.problems))
     }
 
+    /// What the user calls each of the files.
+    fn names(&self) -> &[PathBuf] {
+        if self.called.len() == self.files.len() { &self.called } else { &self.files }
+    }
+
     fn print_trace(&self, incident: &Incident<'_>) {
         if self.view.trace.is_some() {
             let (lines, mut out) =
@@ -103,7 +114,7 @@ impl Replay {
     fn write_files(&self, incident: &Incident<'_>) -> Result<String, Refusal> {
         let mut written = String::new();
         if let Some(page) = &self.html {
-            let files = self.files.iter().map(|file| format!(" {}", file.display()));
+            let files = self.names().iter().map(|file| format!(" {}", file.display()));
             let command = format!(
                 "standin replay{}{}",
                 files.collect::<String>(),
@@ -138,7 +149,7 @@ fn fitted(text: &str, stream: &impl IsTerminal) -> String {
 }
 
 fn read(file: &Path) -> Result<Input, Refusal> {
-    Input::read(file).map_err(|error| Refusal::file(file, &error.to_string()))
+    Input::read(file, file).map_err(|error| Refusal::file(file, &error.to_string()))
 }
 
 fn status<'a>(stops: impl Iterator<Item = &'a Stop>, problems: &[String]) -> u8 {
