@@ -1,4 +1,4 @@
-//! The messages with which one node fetches the recordings of another. They travel on the nodes' own streams.
+//! The messages with which one node fetches the recordings or the history of another. They travel on the nodes' own streams.
 //!
 //! The requester asks for one small chunk at a time, so nothing ever queues in front of other messages.
 //!
@@ -11,12 +11,16 @@
 //! | 1 working | id, time of day | sent at once. A node that has not sent it after 3 s counts as having no recording |
 //! | 2 chunk | id, total, bytes | a part of the answer |
 //! | 3 refused | id, reason | there will be no answer |
+//! | 4 history part | kind, id, offset, total, bytes | a part of a request (kind 0) or reply (kind 1) about the shared history, which is JSON. The first is sent unasked |
+//! | 5 history next | kind, id, offset | requests the next part |
+//!
+//! 0.8.0 ignores the last two, and gets none, because it reports no digest of a history.
 
 use serde::{Deserialize, Serialize};
 
 use crate::record::{append, as_bytes};
 
-/// The most bytes in a [`Message::Chunk`].
+/// The most bytes in a [`Message::Chunk`] or [`Message::HistoryPart`].
 pub const CHUNK: usize = 16 << 10;
 
 /// What is asked for. Times are microseconds since 1970 by the clock of the node that is asked.
@@ -52,6 +56,26 @@ pub enum Message<'a> {
     },
     /// There will be no answer.
     Refused { id: u64, why: &'a str },
+    /// A part of a message of `total` bytes about the shared history. Here the sender chooses `id`.
+    HistoryPart {
+        kind: HistoryKind,
+        id: u64,
+        offset: u64,
+        total: u64,
+        #[serde(serialize_with = "as_bytes")]
+        bytes: &'a [u8],
+    },
+    /// Requests the part that begins at `offset`.
+    HistoryNext { kind: HistoryKind, id: u64, offset: u64 },
+}
+
+/// What the parts of a message about the shared history add up to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HistoryKind {
+    /// A request for the records that its sender lacks.
+    Request,
+    /// The reply to one.
+    Reply,
 }
 
 impl<'a> Message<'a> {

@@ -1,4 +1,5 @@
-//! Serves this node's recordings to other nodes, and relays the requests of `standin incident` to them.
+//! Serves this node's recordings to other nodes, and relays the requests of `standin incident` to them. Messages about the
+//! shared history arrive here too, and are passed on.
 //!
 //! Messages between nodes travel on their usual streams, so the cluster key covers them. On the socket, a client first
 //! sends the node's address as text. That and each message has a little-endian `u32` length before it.
@@ -51,6 +52,7 @@ pub(crate) struct Relay {
     own: IpAddr,
     socket: PathBuf,
     order: Box<dyn Fn(Order)>,
+    history: Box<dyn Fn(IpAddr, Vec<u8>)>,
     ring: RefCell<Option<Arc<File>>>,
     answers: RefCell<Answers>,
     /// The clients of the socket, each with the node that it asks.
@@ -58,10 +60,23 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    /// Listens in the run directory. If it cannot, only other nodes can collect.
-    pub(crate) fn open(run: &Path, own: IpAddr, order: impl Fn(Order) + 'static) -> Rc<Self> {
+    /// Listens in the run directory. If it cannot, only other nodes can collect. `history` gets the messages about that.
+    pub(crate) fn open(
+        run: &Path,
+        own: IpAddr,
+        order: impl Fn(Order) + 'static,
+        history: impl Fn(IpAddr, Vec<u8>) + 'static,
+    ) -> Rc<Self> {
         let (socket, (ring, answers, clients)) = (run.join(SOCKET), Default::default());
-        let relay = Rc::new(Self { own, socket, order: Box::new(order), ring, answers, clients });
+        let relay = Rc::new(Self {
+            own,
+            socket,
+            order: Box::new(order),
+            history: Box::new(history),
+            ring,
+            answers,
+            clients,
+        });
         let _ = fs::remove_file(&relay.socket);
         let private =
             |listener| fs::set_permissions(&relay.socket, Permissions::from_mode(0o600)).map(|()| listener);
@@ -90,6 +105,9 @@ impl Relay {
     pub(crate) fn received(self: &Rc<Self>, from: IpAddr, bytes: Vec<u8>) {
         match Message::decode(&bytes) {
             Some(Message::Ask { id, query, offset }) => self.answer((from, id), query, offset),
+            Some(Message::HistoryPart { .. } | Message::HistoryNext { .. }) if bytes.len() < 2 * CHUNK => {
+                (self.history)(from, bytes);
+            }
             Some(_) if bytes.len() < 2 * CHUNK => {
                 let clients = self.clients.borrow();
                 clients

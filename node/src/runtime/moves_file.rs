@@ -1,4 +1,4 @@
-//! `moves.json`, the stored history of moves: one line of JSON for each. Later releases add fields, which earlier
+//! `moves.json`, the moves that this node has seen: one line of JSON for each. Later releases add fields, which earlier
 //! ones ignore.
 //!
 //! Everybody may read it. A move whose reason quotes a command's output is also in `moves-private.json`, with that output.
@@ -71,13 +71,6 @@ pub(crate) struct Record {
     pub(crate) stage: MoveStage,
 }
 
-impl Record {
-    /// What `standin why --json` shows of it.
-    pub(crate) fn to_json(&self, reader: Reader<'_>) -> serde_json::Value {
-        serde_json::json!(Line::without_reason(self, reader))
-    }
-}
-
 impl From<Move> for Record {
     fn from(moved: Move) -> Self {
         let (from_address, to_address, down_seconds, at_most, stage) = Default::default();
@@ -90,7 +83,9 @@ impl From<MoveRecord> for Record {
         let MoveRecord { address, from, to, from_address, to_address, why, at_most, stage, .. } = one;
         let time = UNIX_EPOCH + Duration::from_micros(u64::try_from(one.unix_micros).unwrap_or(0));
         let moved = Move { time: humantime::format_rfc3339_micros(time).to_string(), address, from, to, why };
-        let down_seconds = one.downtime.map(|time| time.as_micros().div_ceil(1_000) as f64 / 1e3);
+        // Every release reads this field as the whole downtime, or as an upper bound.
+        let downtime = if one.at_least { None } else { one.downtime };
+        let down_seconds = downtime.map(|time| time.as_micros().div_ceil(1_000) as f64 / 1e3);
         let at_most = at_most && down_seconds.is_some();
         Self { moved, from_address, to_address, down_seconds, at_most, stage }
     }
@@ -354,7 +349,11 @@ mod tests {
             assert!(!public.contains("hunter") && parse(public.as_bytes()).len() == all.len(), "{public}");
             assert_eq!(fs::metadata(private_path(&file)).unwrap().permissions().mode() & 0o777, 0o600);
             let shown = |records: &[Record]| {
-                Vec::from_iter(records.iter().map(|record| record.to_json(Reader::OPERATOR)))
+                Vec::from_iter(
+                    records
+                        .iter()
+                        .map(|record| serde_json::json!(Line::without_reason(record, Reader::OPERATOR))),
+                )
             };
             assert_eq!(shown(&read_records(&file).unwrap()), shown(&all));
         }

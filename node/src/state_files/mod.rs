@@ -3,6 +3,7 @@
 pub mod ctdb_moves;
 pub(crate) mod drain_file;
 pub(crate) mod founders;
+pub(crate) mod history;
 pub mod last_reload;
 pub(crate) mod maintenance_files;
 pub(crate) mod unfinished_apply;

@@ -43,6 +43,7 @@ mod ordinary_life;
 mod preflight;
 mod private_text;
 mod promotions;
+mod proxy_arp;
 mod reload;
 mod resets;
 mod router_check;

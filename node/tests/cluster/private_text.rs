@@ -1,13 +1,16 @@
-//! Lines of the configuration and the output of checks are only for root and `status-group`.
+//! Lines of the configuration, the output of checks, and operators' names and reasons are only for root and `status-group`.
 
 use std::fs;
 
+use serde_json::json;
 use standin_testbed::Testbed;
 use standin_testbed::test_network::http_get;
 
-use super::common::bed::wait;
+use super::common::bed::{shows, wait};
 use super::incidents::all_recorded_text;
-use super::{LIMIT, STANDIN, hosts, nodes_line, section, shell, write};
+use super::{
+    LIMIT, LONG_LEASES, STANDIN, hosts, nodes_line, prefer, section, shell, standin, status_shows, write,
+};
 
 const SECRET: &str = "hunter2";
 const METRICS: &str = "127.0.0.1:4380";
@@ -43,8 +46,12 @@ fn only_root_and_the_status_group_read_errors_and_output_in_new_and_old_files() 
     configure("status-group = 'daemon'", "comand");
     shell(&bed, 0, "kill -HUP $(cat /run/standin/standind.pid)");
 
-    finds("daemon", SECRET, "checks-private.json moves-private.json reload-private.json");
-    finds("65534", "only for root", "checks.json moves.json reload.json");
+    finds(
+        "daemon",
+        SECRET,
+        "checks-private.json history-private.json moves-private.json reload-private.json",
+    );
+    finds("65534", "only for root", "checks.json history.json moves.json reload.json");
     finds("65534", SECRET, "");
     shows(&format!("{STANDIN} why 192.0.2.10"), SECRET);
     assert_ports_lack_the_secret(&bed);
@@ -55,6 +62,51 @@ fn only_root_and_the_status_group_read_errors_and_output_in_new_and_old_files() 
     configure("", "command");
     shell(&bed, 0, &format!("{STANDIN} reload"));
     finds("daemon", SECRET, "");
+}
+
+#[test]
+fn only_root_and_the_status_group_read_who_gave_a_command_and_why() {
+    let Some(bed) = hosts("toml-unnamed", 2) else { return };
+    let address = bed.addresses()[0];
+    let ports = format!("metrics = '{METRICS}'\nstatus-page = '{PAGE}'\n");
+    write(&bed, &format!("{}{LONG_LEASES}{ports}{}{}", nodes_line(&[0, 1]), section(&address), prefer(0)));
+    bed.start_all().unwrap();
+    status_shows(&bed, 0, |it| it["well"] == true && it["addresses"][0]["node"] == 0);
+
+    // Node 0 gets the first of these from its peer, and sends the last to it.
+    for (node, command) in [(1, "drain 0"), (1, "pause"), (0, &format!("move {address} 1"))] {
+        shell(&bed, node, &format!("SUDO_USER={SECRET}-user {STANDIN} {command} --reason {SECRET}-reason"));
+    }
+    let by = json!({ "user": format!("{SECRET}-user"), "reason": format!("{SECRET}-reason") });
+    status_shows(&bed, 0, |it| {
+        it["nodes"][0]["drained_by"] == by && it["paused_by"] == by && it["addresses"][0]["moved_by"] == by
+    });
+
+    for node in [0, 1] {
+        shows(|| standin(&bed, node, "why"), &format!("drained by {SECRET}-user ({SECRET}-reason)"));
+        let user = "setpriv --reuid 65534 --regid 65534 --clear-groups";
+        let finds = |text| {
+            shell(
+                &bed,
+                node,
+                &format!("{user} grep -rls -D skip '{text}' /run/standin /var/lib/standin || true"),
+            )
+        };
+        shows(|| finds("was drained"), "moves.json");
+        assert_eq!(finds(SECRET), "");
+    }
+
+    for (server, path) in [(PAGE, "/page.json"), (PAGE, "/status.json"), (METRICS, "/metrics")] {
+        let get = || bed.inside(0, || http_get(server, path)).unwrap();
+        shows(get, if path == "/page.json" { "was drained" } else { "drained" });
+
+        let body = get();
+        assert!(!body.contains(SECRET), "{path}: {body}");
+    }
+
+    let recorded = all_recorded_text(&bed);
+    assert!(recorded.contains("was drained by [redacted"), "the recording lacks the move");
+    assert!(!recorded.contains(SECRET), "the recording has the secret");
 }
 
 /// Each route must report the failed check, without its output. The page itself is static, and draws `/page.json`.

@@ -571,7 +571,10 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             if std::mem::replace(&mut self.work.log_lines_dropped, dropped) != dropped {
                 let _ = self.facts.send(Fact::LogLinesDropped(dropped));
             }
-            for fact in [self.duplicates.follow(cluster), self.duplicates.new_claim()].into_iter().flatten() {
+            let watch = &mut self.duplicates;
+            for fact in
+                [watch.new_responders(), watch.follow(cluster), watch.new_claim()].into_iter().flatten()
+            {
                 let _ = self.facts.send(fact);
             }
         });

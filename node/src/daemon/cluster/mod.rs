@@ -12,6 +12,7 @@
 //! | `upkeep` | restoring files and address options that other programs have changed |
 //! | `protection` | warning of a pair whose beacons do not pass |
 //! | `log`, `views`, `checks` | the log, metrics, systemd's status line and `checks.json` |
+//! | `history_store` | this node's copy of the cluster's history, and its exchange with peers |
 //! | `status_page`, `holder_endpoint` | the options of those names |
 
 mod active;
@@ -26,6 +27,7 @@ mod edits;
 mod facts;
 mod failed_starts;
 mod fencing;
+mod history_store;
 mod holder_endpoint;
 mod host_ops;
 mod interface_choice;

@@ -18,6 +18,7 @@ use super::beacons::Beacons;
 use super::connections::Connections;
 use super::facts::{DuplicateWatch, Kernel};
 use super::fencing::Fencing;
+use super::history_store::HistoryStore;
 use super::host_ops::{ClusterHostOps, Work, read_serial};
 use super::views::Views;
 use super::{beacon_record, failed_starts, kept_connections, last_held, served_until, started_mark, upkeep};
@@ -221,7 +222,7 @@ async fn drive<E: Extension>(
         drop(super::commands::cleaned_up(key).map(|fact| cleanups.send(fact)));
     });
     let kernel = Kernel::open(facts.clone()).await.map_err(system("cannot open a netlink socket"))?;
-    let relay = Relay::open(instance::run_directory(), startup.address, order.clone());
+    let relay_order = order.clone();
     let control =
         Control::open(instance::run_directory(), move |id, request| order(Order::Request(id, request)))
             .map_err(system("cannot open the control socket"))?;
@@ -231,6 +232,9 @@ async fn drive<E: Extension>(
         .map_err(system("cannot start a thread"))?;
     startup.last_holders = last_holders(&records);
     startup.last_servers = last_servers(&records);
+    let history = HistoryStore::start(startup.address, records, clock, facts.clone(), relay_order.clone())
+        .map_err(system("cannot start a thread"))?;
+    let relay = Relay::open(instance::run_directory(), startup.address, relay_order, history.inbox());
     let is_witness = loaded.is_witness;
     extension.activated(&loaded.file.own_part(loaded.node), is_witness);
     let read_only_sockets = vec![control.read_only_socket(), extension.read_only_socket()];
@@ -244,8 +248,7 @@ async fn drive<E: Extension>(
     relay.set_ring(recorder.ring());
     let mut metrics = NodeMetrics::new(active.metrics.clone(), clock);
     metrics.recorder = Some(recorder.counts.clone());
-    let views = Views::new(metrics, &active.file, &records, clock, facts.clone());
-    drop(records);
+    let views = Views::new(metrics, &active.file, history.view(), clock, facts.clone());
     let machine = extension.wrap(Cluster::new(startup));
     let probes = Rc::new(Probes::new(facts.clone()).with_launcher(launcher.clone()));
     let guard = guard.map(|guard| GuardSupervisor::with_launcher(guard, Some(launcher.clone())));
@@ -267,6 +270,7 @@ async fn drive<E: Extension>(
         kernel,
         active,
         moves,
+        history,
         control,
         recorder,
         relay,

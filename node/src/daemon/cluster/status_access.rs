@@ -9,7 +9,7 @@ use crate::config::ClusterFile;
 use crate::os::instance;
 use crate::os::worker::{RUN_FILES, Worker};
 use crate::runtime::private_files::{private_path, set_group, share};
-use crate::state_files::last_reload;
+use crate::state_files::{history, last_reload};
 
 impl ClusterFile {
     /// Opens the read-only sockets and the private files to the group, and to no other.
@@ -39,5 +39,9 @@ fn share_private_files(group: Option<u32>) {
     RUN_FILES.submit("access", move || {
         [checks::STATES, last_reload::NAME].iter().for_each(|name| update(instance::run_directory(), name));
     });
-    STATE_FILES.submit("access", move || update(instance::state_directory(), "moves.json"));
+    STATE_FILES.submit("access", move || {
+        for name in ["moves.json", history::NAME] {
+            update(instance::state_directory(), name);
+        }
+    });
 }
