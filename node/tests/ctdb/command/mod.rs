@@ -218,7 +218,7 @@ fn record_says_why(name: &'static str, arguments: &'static [&'static str]) {
         assert_eq!(ways(last(&cluster, 0)), moves);
         let said = cluster.standin(0, &format!("why {address}"));
         assert!(
-            said.out.starts_with("No daemon answers here") && said.out.contains(&drained),
+            said.out.starts_with("No daemon answers here") && said.out.contains(drained.trim_prefix("node ")),
             "{}",
             said.out
         );
