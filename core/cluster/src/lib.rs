@@ -126,6 +126,7 @@ pub use self::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 pub use self::api::notice::Notice;
 pub use self::api::probe::{FileProbe, HttpProbe, ProgramProbe};
 pub use self::api::problem_counts::problem_kinds;
+pub use self::api::responders::{ArpProxy, Responders};
 pub use self::api::risks::Risk;
 pub use self::api::router_types::{RouteFinding, RouteQuery, RouterState, RouterStatus};
 pub use self::api::scenario_settings::ScenarioSettings;

@@ -78,7 +78,7 @@ impl WithCtdbTools {
     ) -> Option<Reply> {
         let node = self.status(now).this_node;
         // CTDB's commands do not ask whether another node can take over.
-        let drain = |state, seconds| Request::Drain { node, state, seconds, force: true };
+        let drain = |state, seconds| Request::Drain { node, state, seconds, force: true, by: None };
         let undrain = |state| Request::Undrain { node, state };
         let connection = |one: wire::Connection| Connection::new(one.server.0, one.client.0);
         let request = match control {
@@ -103,7 +103,9 @@ impl WithCtdbTools {
                 self.tool_events.push(ToolEvent::Banned { seconds: ban.seconds, from });
                 drain(Maintenance::Banned, Some(ban.seconds))
             }
-            RequestData::TakeoverIp(ip) => Request::Move { address: ip.address.ip(), node: ip.pnn.0 },
+            RequestData::TakeoverIp(ip) => {
+                Request::Move { address: ip.address.ip(), node: ip.pnn.0, by: None }
+            }
             RequestData::TcpClient(one)
             | RequestData::TcpAdd(one)
             | RequestData::TcpAddDelayedUpdate(one) => Request::AddConnection(connection(one)),

@@ -6,8 +6,11 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 use standin_base::manual;
-use standin_cluster::{Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise};
+use standin_cluster::{
+    Attribution, Maintenance, NodeStatus, Request, Status, Warning, rounded_up, summarise,
+};
 
+use super::attribution::Recording;
 use super::client::Client;
 use super::failure::{Failure, OUT, Outcome, WELL, well_if};
 use super::services::{self, Progress};
@@ -43,7 +46,13 @@ pub(crate) struct Options {
 }
 
 /// Drains a node. It waits for the addresses' services, and undoes the drain if one fails on all other nodes.
-pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, as_json: bool) -> Outcome {
+pub(crate) fn drain(
+    client: &mut Client,
+    named: Option<&str>,
+    options: Options,
+    by: &Attribution,
+    as_json: bool,
+) -> Outcome {
     let Options { seconds, force, must_persist } = options;
     let mut before = client.status()?;
     let number = reachable(&before, named)?.number;
@@ -57,8 +66,9 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
             "node {name} is not drained: {why} (`--force` drains it anyway)"
         )));
     }
+    let recording = Recording::new(by, &before, Some(node));
     let start = Instant::now();
-    let not_stored = begin(client, &before, node, options)?;
+    let not_stored = begin(client, &before, node, options, recording.by.clone())?;
     let moved: Vec<_> = before.served_by(number).collect();
     let timeout =
         seconds.map_or(RELEASE_TIMEOUT, |seconds| RELEASE_TIMEOUT.min(Duration::from_secs(seconds.into())));
@@ -111,6 +121,7 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
         if let Some(why) = not_stored {
             object["not_stored"] = why.into();
         }
+        recording.add_to(&mut object);
         table::print_json(nodes::with_names(&before, &["node"], object));
         return Ok(exit_status);
     }
@@ -128,6 +139,7 @@ pub(crate) fn drain(client: &mut Client, named: Option<&str>, options: Options, 
     if let Some(why) = not_stored {
         table::item(format_args!("Warning: {why}."));
     }
+    recording.warn();
     stop_warning.iter().for_each(table::item);
     Ok(exit_status)
 }
@@ -138,6 +150,7 @@ fn begin(
     before: &Status,
     node: &NodeStatus,
     options: Options,
+    by: Option<Attribution>,
 ) -> Outcome<Option<String>> {
     let Options { seconds, force, must_persist } = options;
     let number = node.number;
@@ -152,14 +165,14 @@ fn begin(
     let asks_to_store = if is_ctdb { must_persist } else { seconds.is_none() || before.stores_timed_drains };
     if !asks_to_store {
         client.request(
-            &Request::Drain { node: number, state: Maintenance::Drained, seconds, force },
+            &Request::Drain { node: number, state: Maintenance::Drained, seconds, force, by },
             context,
         )?;
         return Ok((!is_ctdb).then_some(old_release));
     }
 
     let start = Instant::now();
-    match client.request(&Request::DrainPersistently { node: number, seconds, force }, context) {
+    match client.request(&Request::DrainPersistently { node: number, seconds, force, by }, context) {
         Ok(_) if seconds.is_none() => Ok(None),
         Ok(_) => {
             // A node with 0.8.0 answers that too, but has stored nothing.
@@ -290,8 +303,10 @@ pub(crate) fn keep(client: &mut Client) -> Outcome {
     // Release 0.8.0 stores a drain only if it is asked to, and the restart may be postponed. If its disk fails, the file
     // above still serves a restart that follows now.
     if status.config_file.is_some() && !status.stores_timed_drains && seconds_left.is_none() {
-        _ = client
-            .request(&Request::DrainPersistently { node, seconds: None, force: true }, "storing the drain");
+        _ = client.request(
+            &Request::DrainPersistently { node, seconds: None, force: true, by: None },
+            "storing the drain",
+        );
     }
     Ok(WELL)
 }

@@ -3,7 +3,7 @@
 use std::io::{self, ErrorKind};
 
 use serde_json::json;
-use standin_cluster::rounded_up;
+use standin_cluster::{Attribution, rounded_up};
 use standin_core::time::Duration;
 
 use super::failure::{Failure, Outcome, WELL};
@@ -25,9 +25,9 @@ pub(super) fn exists() -> bool {
 }
 
 /// Makes the next daemon start drained, for so many seconds from now or until it is undrained.
-pub(super) fn store(seconds: Option<u32>, as_json: bool) -> Outcome {
+pub(super) fn store(seconds: Option<u32>, by: Attribution, as_json: bool) -> Outcome {
     let length = seconds.map(|seconds| Duration::from_secs(seconds.into()));
-    drain_file::begin_now(length).map_err(|error| failure(&error))?;
+    drain_file::begin_now(length, by).map_err(|error| failure(&error))?;
 
     if as_json {
         table::print_json(json!({ "drained": true, "seconds": seconds, "persists": true, "running": false }));

@@ -4,8 +4,9 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use standin_cluster::{AddressStatus, Request, Status};
+use standin_cluster::{AddressStatus, Attribution, Request, Status};
 
+use super::attribution::Recording;
 use super::client::Client;
 use super::failure::{Failure, Outcome, WELL};
 use super::{nodes, services, table};
@@ -16,11 +17,18 @@ use crate::os::instance;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Moves it, and waits until its service, if any, has started there successfully.
-pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as_json: bool) -> Outcome {
+pub(crate) fn move_address(
+    client: &mut Client,
+    address: IpAddr,
+    named: &str,
+    by: &Attribution,
+    as_json: bool,
+) -> Outcome {
     let before = client.status()?;
     let node = nodes::find(&before, named)?;
     let &AddressStatus { address, node: from, .. } = find(&before, address)?;
     let (to, name) = (node.number, node.name());
+    let recording = Recording::new(by, &before, Some(node));
     let mut after = None;
     // With leases a move also pins the address, even to the node that has it.
     if from != Some(to) || before.majority.is_some() {
@@ -33,7 +41,7 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
             )));
         }
         let start = Instant::now();
-        let answer = client.request(&Request::Move { address, node: to }, context);
+        let answer = client.request(&Request::Move { address, node: to, by: recording.by.clone() }, context);
         super::claims::outwait(client, answer, start, address, to)?;
         let mut now = client.wait_until(TIMEOUT, |now| now.holder(address) == Some(to))?;
         if now.holder(address) != Some(to) {
@@ -50,10 +58,12 @@ pub(crate) fn move_address(client: &mut Client, address: IpAddr, named: &str, as
         after = Some(now);
     }
     if as_json {
-        let object = json!({ "address": address, "from": from, "to": to });
+        let mut object = json!({ "address": address, "from": from, "to": to });
+        recording.add_to(&mut object);
         table::print_json(nodes::with_names(&before, &["from", "to"], object));
     } else {
         table::sentence(format_args!("{address} is served by node {name}."));
+        recording.warn();
         nodes::print_risks(after.as_ref().unwrap_or(&before));
     }
     Ok(WELL)

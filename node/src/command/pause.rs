@@ -1,8 +1,9 @@
 //! `standin pause` and `standin resume`: checks and failback stop moving addresses, and begin again.
 
 use serde_json::json;
-use standin_cluster::{Request, rounded_up};
+use standin_cluster::{Attribution, Request, rounded_up};
 
+use super::attribution::Recording;
 use super::client::Client;
 use super::failure::{Outcome, WELL};
 use super::{nodes, table};
@@ -10,11 +11,14 @@ use crate::os::instance;
 use crate::report::is_paused;
 
 /// Pauses the cluster for so many seconds, or until it is resumed.
-pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, as_json: bool) -> Outcome {
+pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, by: &Attribution, as_json: bool) -> Outcome {
     let before = client.status()?;
-    client.request(&Request::Pause { seconds }, "cannot pause the cluster")?;
+    let recording = Recording::new(by, &before, None);
+    client.request(&Request::Pause { seconds, by: recording.by.clone() }, "cannot pause the cluster")?;
     if as_json {
-        table::print_json(json!({ "paused": true, "was_paused": is_paused(&before), "seconds": seconds }));
+        let mut object = json!({ "paused": true, "was_paused": is_paused(&before), "seconds": seconds });
+        recording.add_to(&mut object);
+        table::print_json(object);
     } else {
         let until = seconds.map_or_else(
             || format!("until {}", instance::command("resume")),
@@ -23,6 +27,7 @@ pub(crate) fn pause(client: &mut Client, seconds: Option<u32>, as_json: bool) ->
         table::sentence(format_args!(
             "The cluster is paused {until}: checks and failback move no addresses. A lost host still fails over."
         ));
+        recording.warn();
     }
     Ok(WELL)
 }

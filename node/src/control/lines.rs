@@ -1,8 +1,8 @@
 //! The control protocol's messages as lines of JSON.
 
-use serde::{Deserialize as _, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use standin_cluster::Request;
+use standin_cluster::{Attribution, Request};
 
 /// The version of the protocol. It changes only if a field is removed or changes its meaning.
 const VERSION: u64 = 1;
@@ -53,6 +53,10 @@ impl Command {
                 return Err("missing field `command` (expected a command's name, such as \"status\")".into());
             }
         };
+        if let Some(by) = fields.get("by") {
+            check_by(by).map_err(|cause| format!("field `by`: {cause}"))?;
+        }
+
         // A misspelt `seconds` must not drain a node for ever.
         let known: Map<String, Value> = serde_json::from_slice(&command.encode()).unwrap_or_default();
         match fields.keys().find(|name| !known.contains_key(*name)) {
@@ -82,6 +86,26 @@ fn request(fields: &Map<String, Value>) -> Result<Request, String> {
             format!("field `{}`: {cause}", name.map_or("command", String::as_str))
         }
     })
+}
+
+/// Refuses an attribution that would not be recorded as it is. Reading one only cuts and cleans it.
+fn check_by(by: &Value) -> Result<(), String> {
+    #[derive(Deserialize)]
+    #[serde(deny_unknown_fields, expecting = "an object with `user`")]
+    struct By {
+        user: String,
+        #[serde(default)]
+        reason: String,
+        #[serde(default, rename = "drill")]
+        _is_drill: bool,
+    }
+
+    let By { user, reason, .. } = By::deserialize(by).map_err(|error| error.to_string())?;
+    if user.is_empty() {
+        return Err("`user` is empty (expected a name)".into());
+    }
+    Attribution::check_user(&user).map_err(|unfit| format!("`user`: {unfit}"))?;
+    Attribution::check_reason(&reason).map_err(|unfit| format!("`reason`: {unfit}"))
 }
 
 /// A message as one line, with the protocol's version as its first field.

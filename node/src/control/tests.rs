@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
-use standin_cluster::{Connection, Maintenance, Status};
+use standin_cluster::{Attribution, Connection, Maintenance, Status};
 
 use super::lines::Command;
 use super::server::{CLIENTS_MAX, LINE_MAX};
@@ -33,6 +33,16 @@ fn a_bad_line_is_refused_with_place_and_cause() {
         ),
         (r#"{"version":1,"command":"move","node":1,"address":"x"}"#, "field `address`: invalid IP address"),
         (r#"{"version":1,"command":"drain","node":1,"second":9}"#, "unknown field `second` (expected only `"),
+        (
+            r#"{"version":1,"command":"pause","by":{"user":"a","reson":"b"}}"#,
+            "field `by`: unknown field `reson`",
+        ),
+        (r#"{"version":1,"command":"pause","by":{"reason":"b"}}"#, "field `by`: missing field `user`"),
+        (r#"{"version":1,"command":"pause","by":{"user":""}}"#, "field `by`: `user` is empty"),
+        (
+            r#"{"version":1,"command":"pause","by":{"user":"a","reason":"b\n"}}"#,
+            "field `by`: `reason`: it has the control character U+000A",
+        ),
         (r#"{"version":1,"command":"watch","node":1}"#, "unknown field `node`"),
     ] {
         let refused = Command::decode(line.as_bytes()).unwrap_err();
@@ -46,22 +56,29 @@ fn commands() -> impl Strategy<Value = Command> {
     let state =
         || prop::sample::select(&[Maintenance::Drained, Maintenance::Stopped, Maintenance::Banned][..]);
     let end = || any::<(IpAddr, u16)>().prop_map(SocketAddr::from);
+    let by = || {
+        let named = any::<(String, String)>()
+            .prop_map(|(user, reason)| Attribution::new(&format!("u{user}"), &reason));
+        prop::option::of(named)
+    };
     let request = prop_oneof![
         Just(Request::Status),
         Just(Request::Reload),
         any::<bool>().prop_map(|force| Request::ReloadEdited { force }),
         Just(Request::ForceReload),
-        any::<Option<u32>>().prop_map(|seconds| Request::Pause { seconds }),
+        (any::<Option<u32>>(), by()).prop_map(|(seconds, by)| Request::Pause { seconds, by }),
         any::<(bool, bool)>().prop_map(|(dry_run, no_probe)| Request::ForceQuorum { dry_run, no_probe }),
-        (any::<(u32, Option<u32>, bool)>(), state())
-            .prop_map(|((node, seconds, force), state)| Request::Drain { node, state, seconds, force }),
+        (any::<(u32, Option<u32>, bool)>(), state()).prop_map(|((node, seconds, force), state)| {
+            Request::Drain { node, state, seconds, force, by: None }
+        }),
         any::<(u32, Option<u32>, bool)>().prop_map(|(node, seconds, force)| Request::DrainPersistently {
             node,
             seconds,
-            force
+            force,
+            by: None
         }),
         (any::<u32>(), state()).prop_map(|(node, state)| Request::Undrain { node, state }),
-        any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Move { address, node }),
+        (any::<(IpAddr, u32)>(), by()).prop_map(|((address, node), by)| Request::Move { address, node, by }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Pin { addresses: vec![address], node }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Unpin { addresses: vec![address], node }),
         (end(), end()).prop_map(|(server, client)| Request::AddConnection(Connection::new(server, client))),

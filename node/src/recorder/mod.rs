@@ -106,7 +106,7 @@ impl Recorder {
         clock: Clock,
     ) -> io::Result<()> {
         let redactor = Redactor::new(random()?);
-        redactor.config(&mut startup.config);
+        redactor.startup(&mut startup);
         let header = Header {
             node: startup.address,
             version: crate::VERSION.into(),

@@ -6,8 +6,8 @@ use standin_cluster::{NodeName, NodeStatus, Reader, Risk, Status, Warning};
 use super::nodes::NodeState;
 use super::step::Step;
 use super::{
-    OnDisk, Tone, beacons, key, next_steps, nodes, notes, protection, risks, routers, services, versions,
-    warnings,
+    OnDisk, Tone, beacons, key, next_steps, nodes, notes, orders, protection, risks, routers, services,
+    versions, warnings,
 };
 
 /// Something that needs attention.
@@ -56,6 +56,14 @@ pub(crate) fn lines(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Ve
         let (label, tone) = finding.kind.label(status);
         lines.push(Line { label, tone, text: finding.describe(status, on_disk, reader), is_nested: false });
 
+        for text in finding.ordered_by(status, reader) {
+            lines.push(Line {
+                label: "Ordered by",
+                tone: Tone::Planned,
+                text: format!("{text}."),
+                is_nested: true,
+            });
+        }
         for step in &finding.steps {
             let text = format!("{}.", step.describe(reader));
             lines.push(Line { label: "Next step", tone: Tone::Good, text, is_nested: true });
@@ -67,6 +75,17 @@ pub(crate) fn lines(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Ve
 impl<'a> Finding<'a> {
     const fn new(kind: Kind<'a>) -> Self {
         Self { kind, nodes: Vec::new(), steps: Vec::new() }
+    }
+
+    /// Who has ordered its drains or its pause, as far as the reader may know.
+    fn ordered_by(&self, status: &Status, reader: Reader<'_>) -> Vec<String> {
+        if matches!(self.kind, Kind::Nodes { .. }) {
+            orders::drainers(status, &self.nodes, reader)
+        } else if matches!(self.kind, Kind::Warning(Warning::Paused { .. })) {
+            Vec::from_iter(orders::pauser(status, reader))
+        } else {
+            Vec::new()
+        }
     }
 
     fn describe(&self, status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> String {

@@ -8,8 +8,8 @@ use std::ops::Not;
 
 use serde::Serialize;
 use standin_cluster::{
-    AddressStatus, BeaconStatus, CheckStatus, ClaimStatus, HeldBack, HostList, HostName, NodeStatus,
-    PathStatus, PendingHook, Private, Problem, Remark, Risk, RouterStatus, Score, ServiceOutage,
+    AddressStatus, Attribution, BeaconStatus, CheckStatus, ClaimStatus, HeldBack, HostList, HostName,
+    NodeStatus, PathStatus, PendingHook, Private, Problem, Remark, Risk, RouterStatus, Score, ServiceOutage,
     ServiceStatus, SharedFailure, Status, TimingStatus, Warning,
 };
 
@@ -70,6 +70,8 @@ struct StatusWithFile<'a> {
     shared_failures: &'a [SharedFailure],
     paused: bool,
     pause: Option<PauseJson>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paused_by: Option<&'a Attribution>,
 }
 
 impl<'a> StatusJson<'a> {
@@ -101,6 +103,7 @@ impl<'a> StatusJson<'a> {
             shared_failures: &status.shared_failures,
             paused: is_paused(status),
             pause: status.warnings.iter().find_map(PauseJson::of),
+            paused_by: status.paused_by.as_ref(),
         });
 
         Self {
@@ -165,6 +168,8 @@ struct NodeJson<'a> {
     drain_persists: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     drained_since: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    drained_by: Option<&'a Attribution>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     paths: &'a [PathStatus],
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -205,6 +210,7 @@ impl<'a> NodeJson<'a> {
             remarks: &node.remarks,
             drain_persists: node.drain_persists,
             drained_since: node.drained_since_unix_micros.map(times::timestamp_of),
+            drained_by: node.drained_by.as_ref(),
             paths: &node.paths,
             address_checks: nodes::address_checks(node).collect(),
         }
@@ -224,6 +230,8 @@ pub(crate) struct AddressJson<'a> {
     nodes: Option<&'a [u32]>,
     #[serde(skip_serializing_if = "Not::not")]
     moved_by_hand: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    moved_by: Option<&'a Attribution>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     checks: &'a [String],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
@@ -262,6 +270,7 @@ impl<'a> AddressJson<'a> {
             serial: address.serial,
             nodes: address.nodes.as_deref(),
             moved_by_hand: address.moved_by_hand,
+            moved_by: address.moved_by.as_ref(),
             checks: &address.checks,
             services: &address.services,
             service_outage: address.service_outage.as_ref(),
@@ -278,6 +287,9 @@ impl<'a> AddressJson<'a> {
 #[derive(Serialize)]
 pub(crate) struct MoveJson {
     pub(crate) time: String,
+    /// The move happened at an unknown time before that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) or_before: bool,
     pub(crate) from_address: Option<IpAddr>,
     pub(crate) to_address: Option<IpAddr>,
     pub(crate) why: String,

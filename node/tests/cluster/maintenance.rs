@@ -2,12 +2,13 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use standin_testbed::{Network, Testbed};
 
-use super::common::bed::log;
+use super::common::bed::{log, shows, wait};
 use super::{
-    ALL, FILE, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows, write,
+    ALL, FILE, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, status_shows,
+    write,
 };
 
 /// One address that prefers node 0 and returns there at once. Node 2 is a witness.
@@ -117,6 +118,49 @@ fn a_drain_outlasts_a_restart_with_its_beginning_and_its_end() {
 }
 
 #[test]
+fn every_node_says_who_has_drained_paused_and_moved_and_why() {
+    let Some(bed) = cluster("toml-who") else { return };
+    let as_admin = |arguments: &str| shell(&bed, 2, &format!("SUDO_USER=admin {STANDIN} {arguments}"));
+    let all_print = |arguments: &str, wanted: &str| {
+        for node in ALL {
+            shows(|| crate::standin(&bed, node, arguments), wanted);
+        }
+    };
+
+    fails(&bed, 2, &format!("drain 0 --reason {}", "x".repeat(201)), (64, "expected at most 200"));
+    fails(&bed, 2, "pause --reason 'two\nlines'", (64, "expected one line"));
+
+    as_admin(r#"drain 0 --reason 'the "new" kernel'"#);
+    all_print("why", r#"was drained by admin (the "new" kernel)"#);
+    shell(&bed, 1, &format!("env -u SUDO_USER {STANDIN} pause --reason deployment"));
+    restart(&bed);
+    for node in ALL {
+        status_shows(&bed, node, |it| {
+            it["nodes"][0]["drained_by"] == json!({ "user": "admin", "reason": r#"the "new" kernel"# })
+                && it["paused_by"] == json!({ "user": "root", "reason": "deployment" })
+        });
+    }
+    all_print("status", "The cluster was paused by root (deployment).");
+    all_print("status --verbose", r#"Ordered by: admin (the "new" kernel)."#);
+
+    as_admin("undrain 0");
+    as_admin(&format!("move {} 0 --reason closer", bed.addresses()[0]));
+    all_print("status", "moved manually by admin (closer)");
+    all_print("why", "moved by admin (closer)");
+}
+
+#[test]
+fn a_drills_moves_say_whose_drill_it_was() {
+    let Some(bed) = cluster("toml-who-drill") else { return };
+    shell(&bed, 2, &format!("SUDO_USER=admin {STANDIN} drill --yes"));
+
+    for node in ALL {
+        let why = || crate::standin(&bed, node, "why");
+        wait(LIMIT, || why().matches("moved by a drill of admin").count() == 2, why);
+    }
+}
+
+#[test]
 fn a_drain_that_cannot_be_stored_moves_the_address_and_says_so() {
     let Some(bed) = cluster("toml-unstored") else { return };
     fs::create_dir(bed.folder(0).join("moves/.standin-new.drained")).unwrap();
@@ -141,8 +185,9 @@ fn a_timed_drain_is_stored_without_a_daemon_and_removed_when_it_ends() {
     bed.stop(0).unwrap();
     shell(&bed, 0, crate::instances::PRIVATE_ETC);
     shell(&bed, 0, &format!("install -D {FILE} /etc/standin/standin.toml"));
-    assert!(standin(&bed, 0, "drain --for 2s").contains("will start drained"));
+    assert!(standin(&bed, 0, "drain --for 2s --reason repair").contains("will start drained"));
     assert!(mark.exists());
+    assert!(fs::read_to_string(mark.with_file_name("drained-private.json")).unwrap().contains("repair"));
 
     bed.start(0).unwrap();
     status_shows(&bed, 1, |it| holder(it) == 0 && !mark.exists());

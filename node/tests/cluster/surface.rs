@@ -108,15 +108,15 @@ fn operate(bed: &Testbed, fields: &mut Entries) {
     let (first, last) = (bed.addresses()[0], bed.addresses().last().unwrap());
     let holder = note_json(bed, fields, 0, "addresses")["addresses"][0]["node"].as_u64().unwrap_or(0);
     let target = (holder + 1) % 3;
-    note_json(bed, fields, 0, &format!("move {first} {target}"));
-    shows(|| status(bed, 0).to_string(), "moved by hand");
+    note_json(bed, fields, 0, &format!("move {first} {target} --reason test"));
+    shows(|| status(bed, 0).to_string(), "moved by ");
     note_json(bed, fields, 0, "status");
     note_json(bed, fields, 0, "addresses");
     note_json(bed, fields, 0, &format!("why {first}"));
     let plan = format!("sed 's/{last}/10.78.9.9/; 1a timing = \"fast\"' {FILE} >/run/plan.toml");
     assert!(bed.shell(0, &plan).unwrap().ok());
     note_json(bed, fields, 0, "plan /run/plan.toml");
-    note_json(bed, fields, 0, &format!("drain {target} --for 10m"));
+    note_json(bed, fields, 0, &format!("drain {target} --for 10m --reason test"));
     note_json(bed, fields, 0, "status");
     note_json(bed, fields, 0, &format!("undrain {target}"));
 }

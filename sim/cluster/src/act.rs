@@ -102,12 +102,23 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
     };
     match verb {
         &Verb::Drain { state, seconds, force, on, .. } => {
-            about(world, on.unwrap_or(host), &|node| Request::Drain { node, state, seconds, force });
+            about(world, on.unwrap_or(host), &|node| Request::Drain {
+                node,
+                state,
+                seconds,
+                force,
+                by: None,
+            });
         }
         &Verb::DrainPersistently { seconds, force, on, .. } => {
-            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently { node, seconds, force });
+            about(world, on.unwrap_or(host), &|node| Request::DrainPersistently {
+                node,
+                seconds,
+                force,
+                by: None,
+            });
         }
-        &Verb::PauseMoves(_, seconds) => ask(world, host, Request::Pause { seconds }),
+        &Verb::PauseMoves(_, seconds) => ask(world, host, Request::Pause { seconds, by: None }),
         Verb::ResumeMoves(_) => ask(world, host, Request::Resume),
         &Verb::Undrain { state, on, .. } => {
             about(world, on.unwrap_or(host), &|node| Request::Undrain { node, state });
@@ -115,7 +126,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
         &Verb::Move { address, on, .. } => {
             host::orders_mut(world, host).moves += 1;
             let on = on.or_else(|| world.members().find(|host| able(world, *host))).unwrap_or(host);
-            about(world, on, &|node| Request::Move { address, node });
+            about(world, on, &|node| Request::Move { address, node, by: None });
         }
         Verb::Pin { addresses, is_pinned, on, .. } => {
             let addresses = || if addresses.is_empty() { layout.vips() } else { addresses.clone() };
@@ -248,7 +259,7 @@ fn replace_node_list(world: &mut World<impl Simulated>, host: HostId, list: Opti
 }
 
 /// Sends a request of the control protocol to a host's daemon, if it runs.
-fn ask(world: &mut World<impl Simulated>, host: HostId, request: Request) {
+pub(crate) fn ask(world: &mut World<impl Simulated>, host: HostId, request: Request) {
     if able(world, host) {
         let activity = host::activity_mut(world, host);
         (activity.last_request, activity.response) = (activity.last_request + 1, None);

@@ -11,6 +11,8 @@
 //! **This crate is internal, and promises no stability.**
 
 mod act;
+#[cfg(test)]
+mod attribution_tests;
 mod beacons;
 pub mod bursts;
 mod check;
@@ -31,6 +33,8 @@ mod placement_tests;
 pub mod player;
 pub mod provider;
 mod reach;
+#[cfg(test)]
+mod record_tests;
 mod remedy;
 mod script_faults;
 mod seeds;

@@ -149,6 +149,12 @@ impl Player {
         }
     }
 
+    /// Sends a request that no verb can express to a host's daemon.
+    #[cfg(test)]
+    pub(crate) fn ask(&mut self, host: crate::HostId, request: standin_cluster::Request) {
+        act::ask(&mut self.world, host, request);
+    }
+
     pub(crate) fn layout(&self) -> &Layout {
         &self.layout
     }

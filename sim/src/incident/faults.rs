@@ -331,7 +331,7 @@ fn request_step(request: &Request, host: HostId, node: Option<HostId>) -> Option
             let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(",");
             (verb, format!("{addresses} {} on {host}", node?))
         }
-        Request::Pause { seconds } => ("pause-moves", format!("{host}{}", limit(seconds))),
+        Request::Pause { seconds, .. } => ("pause-moves", format!("{host}{}", limit(seconds))),
         Request::Resume => ("resume-moves", host.to_string()),
         Request::ForceQuorum { dry_run: false, no_probe } => {
             ("force-quorum", format!("{host}{}", if *no_probe { " no-probe" } else { "" }))

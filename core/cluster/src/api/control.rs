@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use super::attribution::Attribution;
 use super::host::Connection;
 use super::status::Status;
 
@@ -38,6 +39,9 @@ pub enum Request {
         /// Drain it even if no other node can serve one of its addresses.
         #[cfg_attr(feature = "serde", serde(default))]
         force: bool,
+        /// Who orders that, and why. Release 0.8.0 refuses this field: see [`Status::accepts_by`].
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        by: Option<Attribution>,
     },
     /// Drain a node until a [`Request::Undrain`], across restarts. Answered when the node has stored that.
     DrainPersistently {
@@ -49,6 +53,9 @@ pub enum Request {
         /// Drain it even if no other node can serve one of its addresses.
         #[cfg_attr(feature = "serde", serde(default))]
         force: bool,
+        /// Who orders that, and why. Release 0.8.0 refuses this field: see [`Status::accepts_by`].
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        by: Option<Attribution>,
     },
     /// End a [`Request::Drain`] or a [`Request::DrainPersistently`].
     Undrain {
@@ -64,12 +71,18 @@ pub enum Request {
         address: IpAddr,
         /// The node to move it to.
         node: u32,
+        /// Who orders that, and why. Release 0.8.0 refuses this field: see [`Status::accepts_by`].
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        by: Option<Attribution>,
     },
     /// Suspend the moves that checks, failback and rebalancing cause. Answered when all nodes that are up know that.
     Pause {
         /// End the pause after so many seconds.
         #[cfg_attr(feature = "serde", serde(default))]
         seconds: Option<u32>,
+        /// Who orders that, and why. Release 0.8.0 refuses this field: see [`Status::accepts_by`].
+        #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+        by: Option<Attribution>,
     },
     /// End a [`Request::Pause`].
     Resume,
@@ -128,6 +141,19 @@ impl Request {
     #[must_use]
     pub const fn is_read_only(&self) -> bool {
         matches!(self, Self::Status | Self::Connections { .. })
+    }
+
+    /// Who has made the request and why, if it is of a kind that can say so.
+    pub(crate) const fn by_mut(&mut self) -> Option<&mut Attribution> {
+        if let Self::Drain { by, .. }
+        | Self::DrainPersistently { by, .. }
+        | Self::Move { by, .. }
+        | Self::Pause { by, .. } = self
+        {
+            by.as_mut()
+        } else {
+            None
+        }
     }
 }
 

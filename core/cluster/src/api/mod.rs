@@ -21,6 +21,7 @@ pub(crate) mod notice;
 pub(crate) mod probe;
 pub(crate) mod problem_counts;
 mod problems;
+pub(crate) mod responders;
 pub(crate) mod risks;
 pub(crate) mod router_types;
 pub(crate) mod scenario_settings;

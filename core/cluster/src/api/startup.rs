@@ -9,6 +9,7 @@ use standin_base::host::FileError;
 use standin_base::time::Duration;
 use standin_leases::Plants;
 
+use super::attribution::Attribution;
 use super::beacon_types::BeaconRecord;
 use super::config::{Config, PORT};
 
@@ -28,7 +29,7 @@ pub struct Startup {
     pub drained_for: Option<Duration>,
     /// Whether [`Job::StoreDrain`](crate::Job::StoreDrain) has stored a drain.
     pub drain_persists: bool,
-    /// The times of that drain.
+    /// What is stored of that drain.
     #[cfg_attr(feature = "serde", serde(default))]
     pub drain_record: DrainRecord,
     /// What [`Job::StorePauseVersion`](crate::Job::StorePauseVersion) has stored, or 0.
@@ -87,14 +88,17 @@ pub struct Startup {
     pub keeps_permits: bool,
 }
 
-/// The times of a stored drain. The default is a drain of unknown age that lasts until it is ended.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// A stored drain. The default is a drain of unknown age that lasts until it is ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DrainRecord {
     /// When it began, in microseconds since 1970.
     pub since: Option<i64>,
     /// When it ends by itself.
     pub end: Option<DrainEnd>,
+    /// Who has ordered it, and why. That belongs in a private file.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub by: Option<Attribution>,
 }
 
 /// When a stored drain ends.

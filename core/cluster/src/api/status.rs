@@ -12,6 +12,7 @@ use standin_base::failure::Failure;
 use standin_base::private::Private;
 use standin_leases::addresses::link_problem::LinkProblem;
 
+use super::attribution::Attribution;
 use super::beacon_types::BeaconStatus;
 use super::cause::{Cause, LastMove};
 use super::claim_types::ClaimStatus;
@@ -96,6 +97,11 @@ pub struct Status {
     pub standby_checks: Vec<String>,
     /// Whether this daemon accepts `seconds` in a [`Request::DrainPersistently`](crate::Request::DrainPersistently).
     pub stores_timed_drains: bool,
+    /// Whether this daemon accepts `by` in the requests that drain, pause and move.
+    pub accepts_by: bool,
+    /// Who has ordered the pause of [`Warning::Paused`], and why.
+    #[cfg_attr(feature = "serde", serde(skip_serializing_if = "Option::is_none"))]
+    pub paused_by: Option<Attribution>,
 }
 
 /// The latest node list that a host knows.
@@ -154,6 +160,12 @@ pub struct NodeStatus {
     /// When that drain began, in microseconds since 1970 by that node's clock.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub drained_since_unix_micros: Option<i64>,
+    /// Who has drained it, and why.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub drained_by: Option<Attribution>,
+    /// It does not record who drains it or moves an address to it, because it runs release 0.8.0.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "core::ops::Not::not"))]
+    pub ignores_by: bool,
     /// If it is down after a graceful shutdown, and nothing shows that a daemon runs there again: when it was last heard, in
     /// microseconds since 1970.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
@@ -205,6 +217,8 @@ impl NodeStatus {
             paths: Vec::new(),
             drain_persists: false,
             drained_since_unix_micros: None,
+            drained_by: None,
+            ignores_by: false,
             shut_down_unix_micros: None,
             back_without_daemon: false,
             cannot_restart: None,
@@ -274,6 +288,9 @@ pub struct AddressStatus {
     pub serial: Option<u64>,
     /// An operator has moved it there: it stays until that node is lost or cannot serve it.
     pub moved_by_hand: bool,
+    /// Who has done that, and why.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
+    pub moved_by: Option<Attribution>,
     /// The nodes to which the configuration limits it, if it does.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub nodes: Option<Vec<u32>>,
@@ -361,6 +378,7 @@ impl AddressStatus {
             node: None,
             serial: None,
             moved_by_hand: false,
+            moved_by: None,
             nodes: None,
             group: None,
             fails_back_to: None,

@@ -1,5 +1,6 @@
 //! Operators' commands that wait for something: those forwarded to another node, `drain`, `move`, `force-quorum` and `reload`.
 
+mod attributions;
 mod delayed_moves;
 mod drain;
 mod force_quorum;
@@ -18,6 +19,7 @@ use core::net::IpAddr;
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 
+use self::attributions::Attributions;
 use self::force_quorum::Forcing;
 use self::manual_move::PostponedMove;
 use self::reload::Reloads;
@@ -65,6 +67,8 @@ pub(crate) struct Commands {
     /// Drains that wait for a standby, with their deadlines.
     #[cfg_attr(feature = "serde", serde(default))]
     drains: Vec<(RequestId, Request, Instant)>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) attributions: Attributions,
     forcing: Forcing,
     reloads: Reloads,
 }
@@ -97,7 +101,8 @@ impl Commands {
 
         let deadline = cx.now + timeout;
         if is_ready {
-            transport.send(cx, to, &Message::Command { id, command, expires: deadline.0 });
+            let by = self.attributions.take(Requester::Client(client));
+            transport.send(cx, to, &Message::Command { id, command, expires: deadline.0, by });
         } else {
             self.unsent.insert(id, command);
         }
@@ -122,11 +127,12 @@ impl Commands {
         transport: &mut Transport,
     ) -> Vec<(Requester, Command)> {
         let now = cx.now;
-        for (&id, (.., deadline)) in
+        for (&id, (client, .., deadline)) in
             self.forwarded.iter().filter(|(_, (_, to, _, deadline))| *to == peer && now < *deadline)
         {
             if let Some(command) = self.unsent.remove(&id) {
-                transport.send(cx, peer, &Message::Command { id, command, expires: deadline.0 });
+                let by = self.attributions.take(Requester::Client(*client));
+                transport.send(cx, peer, &Message::Command { id, command, expires: deadline.0, by });
             }
         }
         self.deferred.retain(|(.., deadline)| now < *deadline);

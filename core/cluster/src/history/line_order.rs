@@ -24,7 +24,7 @@ impl Place {
     pub(super) fn of(cause: &Cause) -> Self {
         match cause {
             Cause::Inferred { reason } => Self::of_reason(reason),
-            Cause::WhileIsolated { cause } => Self::of(cause),
+            Cause::WhileIsolated { cause } | Cause::Ordered { cause, .. } => Self::of(cause),
             Cause::NoHolderAtStart => Self::in_section(3),
             Cause::WithGroup { .. } => Self::in_section(4),
             Cause::PartnerMayHaveServed => Self::in_section(5),

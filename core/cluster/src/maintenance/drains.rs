@@ -5,6 +5,7 @@ use core::net::IpAddr;
 use standin_base::sorted::SortedMap;
 use standin_base::time::{Duration, Instant};
 
+use crate::api::attribution::Attribution;
 use crate::api::control::Maintenance;
 use crate::api::node_flags::{FlagsCause, NodeFlags, RequestOrigin};
 
@@ -15,6 +16,9 @@ pub(crate) struct Drains {
     ends: SortedMap<Maintenance, Instant>,
     /// The other node from which this one was last drained.
     from: Option<IpAddr>,
+    /// Who has last drained it.
+    #[cfg_attr(feature = "serde", serde(default))]
+    by: Option<Attribution>,
     /// Why a state last began or ended.
     cause: FlagsCause,
 }
@@ -27,11 +31,13 @@ impl Drains {
         state: Maintenance,
         duration: Option<Duration>,
         (origin, from): (RequestOrigin, Option<IpAddr>),
+        by: Option<Attribution>,
     ) {
         self.cause = if state == Maintenance::Banned { FlagsCause::Ban } else { FlagsCause::Told(origin) };
         self.ends.insert(state, duration.map_or(Instant::NEVER, |duration| now + duration));
         if state == Maintenance::Drained {
             self.from = from;
+            self.by = by;
         }
     }
 
@@ -77,5 +83,10 @@ impl Drains {
 
     pub(crate) const fn drained_from(&self) -> Option<IpAddr> {
         self.from
+    }
+
+    /// Who has ordered the present drain.
+    pub(super) fn drained_by(&self) -> Option<&Attribution> {
+        if self.ends.contains_key(&Maintenance::Drained) { self.by.as_ref() } else { None }
     }
 }

@@ -15,6 +15,7 @@ use standin_leases::{Mode, Plant};
 use super::MaintenanceState;
 use super::pause::{Pause, Phase, SECONDS_MAX, Stamp};
 use crate::addresses::Addresses;
+use crate::api::attribution::Attribution;
 use crate::api::control::RequestId;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
@@ -26,6 +27,7 @@ use crate::quorum::Quorum;
 use crate::settings::Settings;
 use crate::shutdown::Shutdown;
 use crate::stored::Stored;
+use crate::transport::orders::PauseOrder;
 use crate::transport::peers::Peers;
 use crate::transport::replies::{Requester, WAITING_MAX};
 use crate::transport::{Transport, datagram};
@@ -55,12 +57,20 @@ pub(super) struct Pausing {
     /// The greatest stamp that each peer has sent.
     known_to: SortedMap<IpAddr, Stamp>,
     unconfirmed: Vec<Unconfirmed>,
+    /// Who has ordered this pause, or an earlier one. Heartbeats have no room for it, so every node repeats it in its details.
+    #[cfg_attr(feature = "serde", serde(default))]
+    order: Option<PauseOrder>,
 }
 
 impl Pausing {
     pub(super) fn new(stored_version: u64) -> Self {
         let (pause, version) = (Pause::stored(stored_version), Stored::new(stored_version));
-        Self { pause, version, known_to: SortedMap::new(), unconfirmed: Vec::new() }
+        Self { pause, version, known_to: SortedMap::new(), unconfirmed: Vec::new(), order: None }
+    }
+
+    fn is_current(&self, order: &PauseOrder) -> bool {
+        let stamp = self.pause.stamp;
+        self.pause.is_active() && order.version == stamp.version && order.node == stamp.by.0
     }
 }
 
@@ -71,6 +81,23 @@ impl MaintenanceState {
 
     pub(crate) fn pause_ends(&self) -> Option<Instant> {
         self.pausing.pause.ends()
+    }
+
+    /// Who has ordered the present pause, if this node knows that.
+    pub(crate) fn pause_order(&self) -> Option<&PauseOrder> {
+        self.pausing.order.as_ref().filter(|order| self.pausing.is_current(order))
+    }
+
+    /// Looks for that in the peers' details, which may arrive before the pause or after it.
+    pub(crate) fn learn_who_paused(&mut self, peers: &Peers) -> Changed {
+        if !self.is_paused() || self.pause_order().is_some() {
+            return Changed::NOTHING;
+        }
+
+        let mut reported =
+            peers.iter().filter_map(|(_, peer)| peer.details.as_ref()?.0.orders.pause.as_ref());
+        self.pausing.order = reported.find(|order| self.pausing.is_current(order)).cloned();
+        Changed::STATE.when(self.pausing.order.is_some())
     }
 
     /// Appends the pause to a heartbeat's trailer, if one was ever given.
@@ -84,7 +111,7 @@ impl MaintenanceState {
     pub(crate) fn request_pause(
         &mut self,
         cx: &mut Context<'_>,
-        (client, phase, seconds): (RequestId, Phase, Option<u32>),
+        (client, phase, seconds, by): (RequestId, Phase, Option<u32>, Option<Attribution>),
         host: &HostFacts,
         peers: &Peers,
         transport: &mut Transport,
@@ -99,6 +126,8 @@ impl MaintenanceState {
         let pause = self.pausing.pause.next((cx.now, time_of_day), (phase, quorum.me()), lasts);
         let (begins, deadline) = (pause.is_active() && !self.is_paused(), cx.now + CONFIRM_TIMEOUT);
         self.pausing.unconfirmed.push(Unconfirmed { client, stamp: pause.stamp, begins, deadline });
+        self.pausing.order =
+            by.map(|by| PauseOrder { version: pause.stamp.version, node: quorum.me().0, by });
         self.adopt_pause(cx, pause, quorum)
     }
 
@@ -138,7 +167,7 @@ impl MaintenanceState {
         if revives {
             self.adopt_pause(cx, newer.next((cx.now, 0), (Phase::Paused, older.stamp.by), None), quorum)
         } else if theirs.stamp > own.stamp {
-            self.adopt_pause(cx, theirs, quorum)
+            self.adopt_pause(cx, theirs, quorum).and(self.learn_who_paused(peers))
         } else {
             Changed::NOTHING
         }

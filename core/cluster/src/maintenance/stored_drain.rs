@@ -15,6 +15,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Plant;
 
 use super::MaintenanceState;
+use crate::api::attribution::Attribution;
 use crate::api::control::Maintenance;
 use crate::api::host::Job;
 use crate::api::node_flags::RequestOrigin;
@@ -56,11 +57,11 @@ struct Timer {
 }
 
 impl StoredDrain {
-    pub(super) const fn new(startup: &Startup) -> Self {
+    pub(super) fn new(startup: &Startup) -> Self {
         Self {
             mark: Stored::new(startup.drain_persists),
             waiting: Vec::new(),
-            record: startup.drain_record,
+            record: startup.drain_record.clone(),
             timer: None,
         }
     }
@@ -70,11 +71,18 @@ impl StoredDrain {
     }
 
     /// Stores a drain that has so much `left`, or that lasts until it is ended.
-    pub(super) fn store(&mut self, cx: &mut Context<'_>, host: &HostFacts, left: Option<Duration>) {
+    pub(super) fn store(
+        &mut self,
+        cx: &mut Context<'_>,
+        host: &HostFacts,
+        left: Option<Duration>,
+        by: Option<Attribution>,
+    ) {
         let now = host.unix_micros(cx.now);
         let record = DrainRecord {
             since: self.record.since.or(Some(now)),
             end: left.map(|left| DrainEnd::after(now, left)),
+            by,
         };
         if record != self.record {
             self.record = record;
@@ -136,13 +144,13 @@ impl StoredDrain {
         if cx.now >= timer.end {
             self.remove(cx);
         } else if host.time_of_day.abs_diff(timer.time_of_day) >= CLOCK_STEP_MIN.0 {
-            self.store(cx, host, Some(timer.end.since(cx.now)));
+            self.store(cx, host, Some(timer.end.since(cx.now)), self.record.by.clone());
         }
     }
 
     fn write(&self, cx: &mut Context<'_>, is_set: Option<bool>) {
         if let Some(is_set) = is_set {
-            cx.start(Purpose::StoreDrain, Job::StoreDrain(is_set.then_some(self.record)));
+            cx.start(Purpose::StoreDrain, Job::StoreDrain(is_set.then(|| self.record.clone())));
         }
     }
 }
@@ -167,13 +175,14 @@ impl MaintenanceState {
         let Some(end) = stored.max(handed_over) else { return };
 
         let left = (end != Instant::NEVER).then(|| end.since(cx.now));
-        self.drains.begin(cx.now, Maintenance::Drained, left, (RequestOrigin::Client, None));
+        let by = self.stored_drain.record.by.clone();
+        self.drains.begin(cx.now, Maintenance::Drained, left, (RequestOrigin::Client, None), by);
         let seconds = left.map(|left| u32::try_from(left.0.div_ceil(1_000_000)).unwrap_or(u32::MAX));
         cx.notice(Notice::DrainPersists { seconds });
 
         // Release 0.8.0 cannot store a timed drain, so an upgrade hands it over.
         if stored.is_none() && left.is_some() {
-            self.stored_drain.store(cx, host, left);
+            self.stored_drain.store(cx, host, left, None);
         }
     }
 

@@ -16,7 +16,7 @@ const FOR_A_MINUTE: Command =
     Command::Drain { state: Maintenance::Drained, seconds: Some(60), persists: true };
 /// What that command stores at the time of day `HOUR`.
 const RECORD: DrainRecord =
-    DrainRecord { since: Some(HOUR), end: Some(DrainEnd::after(HOUR, Duration::from_secs(60))) };
+    DrainRecord { since: Some(HOUR), end: Some(DrainEnd::after(HOUR, Duration::from_secs(60))), by: None };
 
 /// A daemon's maintenance, on a host whose clock can be set.
 struct Daemon {
@@ -46,7 +46,7 @@ impl Daemon {
     fn command(&mut self, command: Command) {
         let changed = self.state.change_drain(
             &mut self.harness.at(0),
-            (Requester::Client(RequestId(1)), command),
+            (Requester::Client(RequestId(1)), command, None),
             Reader::OPERATOR,
             &Peers::for_test(),
             &self.host,

@@ -18,6 +18,7 @@ use crate::context::Context;
 use crate::transport::datagram::Counter;
 use crate::transport::heartbeat::{Advertised, Trailer, advertisement};
 use crate::transport::obsolete::{CTDB_DIALS_WITHIN, Sign};
+use crate::transport::replies::Requester;
 use crate::transport::streams::Event;
 use crate::transport::{clones, datagram, wire};
 
@@ -55,16 +56,22 @@ impl Node {
         let from = self.transport.paths().node_at(remote);
         match message {
             wire::Message::Details { details } => {
+                if self.peers.get(from).is_some() {
+                    self.moves.orders_reported(cx.now, from, &details.orders);
+                }
                 self.changes.record(self.peers.details_received(cx.now, from, *details));
+                self.changes.record(self.maintenance.learn_who_paused(&self.peers));
                 self.changes.record(Changed::OFFERS.when(self.addresses.follows_peers()));
                 self.alerts.compare_file_of(cx, from, &self.settings, &self.peers);
                 self.moves.details_received(cx.now, &overview!(self));
+                self.peer_histories.follow(cx, &self.peers);
                 self.router_watch.details_received(from, &self.settings, &self.peers);
             }
             wire::Message::Lease { misses_udp, datagram } => {
                 self.lease_by_stream(cx, remote, misses_udp, &datagram);
             }
-            wire::Message::Command { id, command, expires } => {
+            wire::Message::Command { id, command, expires, by } => {
+                self.commands.attributions.remember(Requester::Peer(from, id), by);
                 self.command_received(cx, (from, id), command, expires);
             }
             wire::Message::CommandResult { id, error } => {
@@ -93,6 +100,11 @@ impl Node {
                 }
             }
             wire::Message::Serials { serials } => {
+                self.moves.serials_reported(
+                    cx.now,
+                    from,
+                    serials.iter().map(|one| (one.address, one.serial)),
+                );
                 self.changes.record(self.peers.serials_received(from, serials));
             }
             wire::Message::StandbyQuery { id } => {

@@ -50,6 +50,7 @@ impl Overview<'_> {
                 .map(|(at, _)| at)
                 .collect(),
             other_holders: self.host.other_holders.clone(),
+            responders: self.host.responders.clone(),
             fence: Some(self.pace.fence()),
             fence_fallback: self.pace.fallback_reason(self.host, self.settings).cloned(),
             unannounced: self.addresses.local().unannounced().collect(),

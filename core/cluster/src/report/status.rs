@@ -84,6 +84,8 @@ impl Overview<'_> {
             shared_failures: Vec::new(),
             standby_checks: Vec::new(),
             stores_timed_drains: true,
+            accepts_by: true,
+            paused_by: self.maintenance.pause_order().map(|order| order.by.clone()),
             node_lists: self.differing_lists(now),
             waits_to_join: self.quorum.membership().only_joins()
                 && self.quorum.leases().lease_end().is_none(),
@@ -162,6 +164,10 @@ impl Overview<'_> {
                 self.quorum.membership().list().iter().filter(|(_, entry)| nodes.contains(&entry.address));
             all.entry(address)
                 .and_modify(|one| one.nodes = Some(members.map(|(member, _)| member.0).collect()));
+        }
+        for one in all.values_mut().filter(|one| one.moved_by_hand) {
+            let holder = views.iter().find(|view| Some(view.name.number) == one.node);
+            one.moved_by = holder.and_then(|view| view.details()?.orders.mover_of(one.address)).cloned();
         }
         all.values_mut().for_each(|one| self.add_criteria(one, views));
         all.values_mut().for_each(|one| self.add_claim(one, views));

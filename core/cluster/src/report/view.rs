@@ -13,6 +13,7 @@ use standin_leases::lists::Lists;
 use standin_leases::message::Report;
 
 use super::Overview;
+use crate::api::attribution::Attribution;
 use crate::api::control::Maintenance;
 use crate::api::node_flags::NodeFlags;
 use crate::api::service_types::RemarkKind;
@@ -71,6 +72,14 @@ impl<'a> View<'a> {
         remarks.any(|one| one.kind == RemarkKind::CannotRun && one.name == check)
     }
 
+    fn drained_by(&self) -> Option<&'a Attribution> {
+        if self.state.flags.is_in(Maintenance::Drained) {
+            self.details()?.orders.drain.as_ref()
+        } else {
+            None
+        }
+    }
+
     fn checks(&self) -> Vec<CheckStatus> {
         let mut checks = self.details().map(|details| details.checks.clone()).unwrap_or_default();
         for check in &mut checks {
@@ -117,6 +126,8 @@ impl<'a> View<'a> {
             fence_fallback: self.details().and_then(|details| details.fence_fallback.clone()),
             drain_persists: self.state.drain_persists,
             drained_since_unix_micros: self.state.drained_since,
+            drained_by: self.drained_by().cloned(),
+            ignores_by: self.details().is_some_and(|details| !details.keeps_orders),
             cannot_restart: self.details().and_then(|details| details.cannot_restart.clone()),
             cannot_store: self.details().and_then(|details| details.cannot_store.clone()),
             recorder_stopped: self.details().and_then(|details| details.recorder_stopped.clone()),

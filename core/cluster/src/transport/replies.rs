@@ -13,7 +13,7 @@ use crate::context::Context;
 pub(crate) const WAITING_MAX: usize = 4096;
 
 /// Who waits for the result of a command.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Requester {
     Client(RequestId),

@@ -60,6 +60,7 @@ use crate::api::control::Maintenance;
 use crate::api::host::Connection;
 use crate::api::host::FailedHook;
 use crate::api::level::Level;
+use crate::api::responders::{ArpProxy, Responders};
 use crate::api::service_types::{Remark, RemarkKind, ServiceState, ServiceStatus};
 use crate::api::status::{CheckStatus, InterfaceStatus, OtherHolder};
 use crate::api::timing_status::Misfit;
@@ -177,6 +178,9 @@ pub(crate) struct Details {
     /// The digest of its shared history.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) history: Option<u64>,
+    /// The status shows these instead of `other_holders`, which include proxies. Release 0.8.0 leaves this out.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) responders: Option<Responders>,
 }
 
 /// In a snapshot of release 0.8.0. Otherwise a replay would find the node's own details changed, and send them.
@@ -437,7 +441,7 @@ layouts! {
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
         + recorder_stopped + router_watch + local_routes + endpoint_failure + doubted_claims + unknown_verifies
-        + orders + keeps_orders + verdict + history }
+        + orders + keeps_orders + verdict + history + responders }
     VerdictReport { level, kinds, has_quorum, goes_last, owes_outage, seen_outage, stamp }
     SeenOutage { micros, is_partial }
     VerdictStamp { version, by, level, kinds }
@@ -458,6 +462,8 @@ layouts! {
     CheckStatus { name, up, serves_last, failures, successes, failure; for_addresses }
     InterfaceStatus { name, up, problem }
     OtherHolder { address, mac }
+    Responders { holders, proxies }
+    ArpProxy { mac, addresses }
     AddressSerial { address, serial }
     Connection { server, client }
     ListId { address, node, serial }

@@ -3,7 +3,7 @@
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use standin_cluster::{AddressStatus, NodeStatus, Request, Status, Suggested, Warning};
+use standin_cluster::{AddressStatus, Attribution, NodeStatus, Request, Status, Suggested, Warning};
 
 use super::client_test::{ClientTest, RETRY_AFTER};
 use super::measurement::Measurement;
@@ -11,7 +11,7 @@ use super::plan::{Fault, Round, look_there};
 use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, Outcome};
-use crate::command::{claims, nodes, services};
+use crate::command::{attribution, claims, nodes, services};
 use crate::os::instance;
 use crate::report::services::pending_hook;
 
@@ -178,10 +178,11 @@ impl Runner<'_> {
             self.pins.entry(target).or_default().extend(&round.addresses);
         }
         self.last_target = Some(target);
+        let by = self.now.accepts_by.then(|| Attribution::of_drill(&attribution::user()));
         move || {
             let (mut client, start) =
                 (Client::open_briefly(Some(&socket), &mut String::new())?, Instant::now());
-            let answer = client.request(&Request::Move { address, node: target }, "the move has failed");
+            let answer = client.request(&Request::Move { address, node: target, by }, "the move has failed");
             claims::outwait(&mut client, answer, start, address, target)
         }
     }

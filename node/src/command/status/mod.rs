@@ -21,7 +21,7 @@ use crate::report::nodes::{address_checks, check_state};
 use crate::report::notes::{dropped_lines, fences, majority, timing_advice, without_leases};
 use crate::report::verdict::{Verdict, lacking, summary};
 use crate::report::{
-    self, Advice, OnDisk, beacons, key, next_steps, node_lists, routers, times, versions, warnings,
+    self, Advice, OnDisk, beacons, key, next_steps, node_lists, orders, routers, times, versions, warnings,
 };
 use crate::state_files::last_reload::{self, LastReload, pending_renumbering};
 
@@ -69,6 +69,7 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         for warning in warnings::sentences(status, &on_disk, reader) {
             table::item(format_args!("Problem: {warning}."));
         }
+        orders::sentences(status, reader).iter().for_each(table::item);
         nodes::print_risks(status);
         next_steps::sentences(status, reader).iter().for_each(table::item);
         key::advice(status, reader).iter().for_each(table::item);
@@ -213,7 +214,7 @@ fn print_addresses(status: &Status, print: impl FnOnce([&'static str; 3], std::v
             one.nodes.as_ref().map(|all| {
                 format!("only on node {}", joined(all.iter().map(|node| nodes::short(status, *node)), " or "))
             }),
-            one.moved_by_hand.then(|| "moved manually".to_owned()),
+            orders::pin(one, instance::operator()),
             (!one.checks.is_empty()).then(|| format!("requires {}", one.checks.join(", "))),
             (!one.scores.is_empty()).then(|| format!("scores: {}", joined(scores, ", "))),
             (one.follows_role && one.node.is_some()).then(|| "follows a role".to_owned()),

@@ -184,8 +184,9 @@ fn slow_a_drain_and_the_node_list_go_forwards_and_back() {
     };
 
     for node in [0, 1] {
-        let said = command(&cluster, node, "drain 0 --for 10m");
+        let said = command(&cluster, node, "drain 0 --for 10m --reason upgrade");
         assert!(said.contains("will not outlast a restart"), "{said}");
+        assert!(said.contains("the reason was not recorded"), "{said}");
     }
 
     // The package hands the drain over, and then postpones the restart.

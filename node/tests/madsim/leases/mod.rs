@@ -78,8 +78,13 @@ impl Run {
         // A request about another node needs the streams in both directions, which the faults have broken.
         let victim = self.victim().await?;
         let asked = (victim + 1) % NODES;
-        let drain =
-            Request::Drain { node: victim as u32, state: Maintenance::Drained, seconds: None, force: false };
+        let drain = Request::Drain {
+            node: victim as u32,
+            state: Maintenance::Drained,
+            seconds: None,
+            force: false,
+            by: None,
+        };
         self.order(asked, Order::Request(RequestId(1), drain));
         self.failover("cluster: drain", victim).await?;
         self.until("cluster: response", |world| {

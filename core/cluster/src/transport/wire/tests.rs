@@ -131,6 +131,19 @@ fn a_verdict_report_round_trips_at_every_level() {
 }
 
 #[test]
+fn responders_round_trip() {
+    let address = IpAddr::from([192, 0, 2, 10]);
+    let responders = Responders {
+        holders: [OtherHolder::new(address, "02:00:00:00:00:01".into())].into(),
+        proxies: [ArpProxy { mac: "02:00:00:00:00:02".into(), addresses: [address].into() }].into(),
+    };
+    let details = Details { responders: Some(responders), ..Details::default() };
+    let message = Message::Details { details: details.into() };
+
+    assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+}
+
+#[test]
 fn messages_round_trip_and_may_grow() {
     let addresses = || Vec::from([IpAddr::from([192, 0, 2, 10])]);
     let pins = [Command::Pin { addresses: addresses() }, Command::Unpin { addresses: addresses() }]
@@ -187,10 +200,10 @@ fn a_peers_reason_is_cut_to_one_short_line() {
 fn details_may_end_before_their_appended_fields() {
     let message = Message::Details { details: Details::default().into() };
     let mut bytes = frame(&message);
-    // `history`, `verdict`, `keeps_orders`, `orders`,
+    // `responders`, `history`, `verdict`, `keeps_orders`, `orders`,
     // `unknown_verifies`, `doubted_claims`, `endpoint_failure`, `local_routes`, `router_watch`, `recorder_stopped`, `cannot_store`,
     // `version`, `last_stall`, `remarks`, `retries`, `withdrawn`, `cannot_restart`, `readded`, `unplaced` and `lacks_guard`.
-    for length in [1, 1, 1, 10, 4, 4, 1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
+    for length in [1, 1, 1, 1, 10, 4, 4, 1, 4, 4, 1, 1, 4, 1, 4, 4, 4, 1, 4, 4, 1] {
         bytes.truncate(bytes.len() - usize::from(length));
         // The lengths of the frame and of the record.
         bytes[4] -= length;

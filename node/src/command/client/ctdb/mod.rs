@@ -47,7 +47,7 @@ impl Backend for Ctdb {
             Request::Undrain { node, state: Maintenance::Drained } => {
                 self.change_flags(node, &RequestData::EnableNode)?
             }
-            Request::Move { address, node } => self.move_address(address, node)?,
+            Request::Move { address, node, .. } => self.move_address(address, node)?,
             Request::Pause { .. }
             | Request::Resume
             | Request::DrainPersistently { .. }

@@ -56,7 +56,8 @@ impl Pauses {
             for (index, (request, _)) in
                 requests.iter().enumerate().skip(if there.lives == life { seen } else { 0 })
             {
-                let seconds = if let Request::Pause { seconds } = request { Some(*seconds) } else { None };
+                let seconds =
+                    if let Request::Pause { seconds, .. } = request { Some(*seconds) } else { None };
                 if seconds.is_some() || *request == Request::Resume {
                     let (request, asked) = ((host, there.lives, index), world.now());
                     let command =

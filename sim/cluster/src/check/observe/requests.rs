@@ -192,7 +192,7 @@ impl Requests {
             None => (host::number_after_start(world, on) == Some(node)).then_some(on),
         };
         let (kind, node, state, seconds) = match *request {
-            Request::Move { address, node } => {
+            Request::Move { address, node, .. } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
                 let group = with_groups(world, &[address]);
                 self.moved.extend(&group);

@@ -127,7 +127,7 @@ fn last_resort_keeps_its_address() -> Option<&'static str> {
     );
     cluster.ask_secretly_on(
         HostId(1),
-        Request::Drain { node: 1, state: Maintenance::Drained, seconds: None, force: true },
+        Request::Drain { node: 1, state: Maintenance::Drained, seconds: None, force: true, by: None },
     );
     assert_eq!(cluster.broken_within(1), None);
     cluster.inject(cut_heartbeats());

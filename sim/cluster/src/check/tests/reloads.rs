@@ -29,6 +29,6 @@ fn new_address_on_another_node() -> Option<&'static str> {
     let mut cluster = CalmCluster::new(&[("invariants", "reload-follows-plan")]);
     cluster.act("reconfigure all add-vip 10.1.0.77/16");
     assert_eq!(cluster.broken_within(1), None);
-    cluster.ask_secretly(Request::Move { address: [10, 1, 0, 77].into(), node: 0 });
+    cluster.ask_secretly(Request::Move { address: [10, 1, 0, 77].into(), node: 0, by: None });
     cluster.broken_within(5)
 }
