@@ -13,6 +13,7 @@ use self::endpoint::Endpoint;
 use crate::api::file_findings::FileFindings;
 use crate::api::host::{Fact, FailedHook};
 use crate::api::notice::Notice;
+use crate::api::responders::Responders;
 use crate::api::shared_history::HistoryDigest;
 use crate::api::status::{KeyStatus, OtherHolder};
 use crate::api::verdict_types::VerdictReport;
@@ -26,6 +27,8 @@ pub(crate) struct HostFacts {
     /// Add this to the monotonic clock for microseconds since 1970.
     pub(crate) time_of_day: i64,
     pub(crate) other_holders: Vec<OtherHolder>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) responders: Option<Responders>,
     pub(crate) key: Option<KeyStatus>,
     pub(crate) log_lines_dropped: u64,
     /// Why the packet fence is not effective.
@@ -59,6 +62,7 @@ impl HostFacts {
         let changed = Changed::STATE.when(matches!(
             fact,
             Fact::OtherHolders(_)
+                | Fact::Responders(_)
                 | Fact::Key(_)
                 | Fact::PacketFence(_)
                 | Fact::GuardMissing(_)
@@ -72,6 +76,7 @@ impl HostFacts {
             Fact::Host(host::Fact::TimeOfDay { offset }) => self.time_of_day = offset,
             Fact::Host(host::Fact::Woke { slept }) => cx.notice(Notice::Woke { slept }),
             Fact::OtherHolders(all) => self.other_holders = all,
+            Fact::Responders(responders) => self.responders = Some(responders),
             Fact::Key(key) => self.key = Some(key),
             Fact::GuardMissing(is_missing) => self.lacks_guard = is_missing,
             Fact::CannotRestart(why) => self.cannot_restart = why.map(Private::new),

@@ -137,6 +137,10 @@ struct Shared {
     ipv6_listener: OnceLock<AbortHandle>,
     /// The task that responds to those claims.
     defender: OnceLock<AbortHandle>,
+    /// The task that tells second holders from proxies.
+    sorter: OnceLock<AbortHandle>,
+    /// All of the cluster's virtual IPs. The test for a proxy reads it.
+    virtual_ips: Mutex<BTreeSet<IpAddr>>,
 }
 
 /// A probe that an announcement has left out, because its address was not watched yet.
@@ -149,7 +153,7 @@ struct PostponedProbe {
 impl Drop for Shared {
     fn drop(&mut self) {
         self.monitor.abort();
-        for task in [&self.ipv4_listener, &self.ipv6_listener, &self.defender] {
+        for task in [&self.ipv4_listener, &self.ipv6_listener, &self.defender, &self.sorter] {
             if let Some(task) = task.get() {
                 task.abort();
             }
@@ -190,6 +194,8 @@ impl Net {
             ipv4_listener: OnceLock::new(),
             ipv6_listener: OnceLock::new(),
             defender: OnceLock::new(),
+            sorter: OnceLock::new(),
+            virtual_ips: Mutex::default(),
         };
         Ok(Self { shared: Arc::new(shared) })
     }
@@ -326,6 +332,10 @@ impl Net {
             let defence = Self::defend(Arc::downgrade(&self.shared), Arc::clone(&self.shared.held));
             tokio::spawn(defence).abort_handle()
         });
+        self.shared.sorter.get_or_init(|| {
+            let sorting = Self::sort_responders(Arc::downgrade(&self.shared), Arc::clone(&self.shared.held));
+            tokio::spawn(sorting).abort_handle()
+        });
 
         let claims =
             Self::follow_claims(Arc::downgrade(&self.shared), Arc::clone(&self.shared.held), listener);
@@ -389,7 +399,7 @@ impl Net {
         lock(&self.shared.held.defence).take_provisional_claim()
     }
 
-    /// The other devices that currently answer for addresses of this host.
+    /// The other devices that currently answer for addresses of this host, proxies included.
     pub(crate) fn other_holders(&self) -> Vec<OtherHolder> {
         self.shared.held.others()
     }

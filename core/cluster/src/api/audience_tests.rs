@@ -105,6 +105,7 @@ fn public_warnings() -> Vec<Warning> {
         Warning::UdpBlocked { from: NODE, to: NODE, port: 1 },
         Warning::PathDown { nodes: [NODE; 2], addresses: [ADDRESS; 2], port: 1 },
         Warning::OtherHolder { address: ADDRESS, mac: name(), node: NODE },
+        Warning::ProxyArp { addresses: vec![ADDRESS], mac: name(), node: NODE },
         Warning::NodesPending,
         Warning::GroupSplit { group: name(), nodes: vec![NODE] },
         Warning::ConfigDiffers { node: NODE, sections: vec![name()] },

@@ -21,6 +21,7 @@ use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
 use super::file_findings::FileFindings;
 use super::probe::ProgramProbe;
+use super::responders::Responders;
 use super::router_types::{RouteFinding, RouteQuery};
 use super::service_types::UnitState;
 use super::shared_history::HistoryDigest;
@@ -425,6 +426,9 @@ pub enum Fact {
     Files(FileFindings),
     /// The digest of this host's [`SharedHistory`](crate::SharedHistory), at the start and after each change.
     HistoryDigest(HistoryDigest),
+    /// Which of the devices that answer for addresses of this node are holders, and which are proxies. The first one precedes
+    /// any [`Fact::OtherHolders`].
+    Responders(Responders),
 }
 
 /// What the operator asks for.

@@ -22,7 +22,7 @@ pub enum Level {
     Risk,
     /// This node has no quorum, and others have one.
     Unknown,
-    /// Clients get no service at an address, or two devices answer for it.
+    /// Clients get no service at an address, or two devices have it.
     Outage,
 }
 
@@ -60,7 +60,7 @@ impl Status {
         self.warnings.iter().any(|warning| matches!(warning, Warning::SplitBrain { .. }))
     }
 
-    /// The served addresses for which another device answers too.
+    /// The served addresses that another device has too. A proxy does not count.
     pub fn duplicates(&self) -> impl Iterator<Item = IpAddr> {
         self.warnings.iter().filter_map(|warning| {
             let Warning::OtherHolder { address, .. } = warning else { return None };
@@ -156,7 +156,8 @@ mod tests {
     use standin_base::private::Private;
 
     use super::*;
-    use crate::api::status::AddressStatus;
+    use crate::api::responders::{ArpProxy, Responders};
+    use crate::api::status::{AddressStatus, OtherHolder};
 
     /// A healthy pair whose node 0 serves.
     fn pair() -> Status {
@@ -211,6 +212,26 @@ mod tests {
         status.warnings.push(Warning::OtherHolder { address, mac: "02:00:00:00:00:01".into(), node });
 
         assert_eq!(status.level(), Level::Outage);
+    }
+
+    #[test]
+    fn a_proxy_is_a_risk_and_hides_no_duplicate() {
+        let mut status = pair();
+        let (address, node) = (status.addresses[0].address, status.nodes[0].name());
+        let router = [OtherHolder::new(address, "02:00:00:00:00:01".into())];
+        let proxies = vec![ArpProxy { mac: router[0].mac.clone(), addresses: vec![address] }];
+        let holders = vec![OtherHolder::new(address, "02:00:00:00:00:02".into())];
+
+        for (tested, expected) in [
+            (Some(Responders::default()), Level::Healthy),
+            (Some(Responders { holders: vec![], proxies: proxies.clone() }), Level::Risk),
+            (Some(Responders { holders, proxies }), Level::Outage),
+            // Release 0.8.0 tests nobody.
+            (None, Level::Outage),
+        ] {
+            status.warnings = Responders::warnings(tested.as_ref(), &router, node);
+            assert_eq!(status.level(), expected, "{tested:?}");
+        }
     }
 
     #[test]

@@ -615,6 +615,21 @@ problems! {
             problem: Private,
         } => "`holder-endpoint` does not listen on node {node} ({}), so a load balancer sends no client there: \
             free the port, or give the option only a port", problem.show(reader);
+        /// A device answers for a virtual IP and for unrelated addresses too, as a router with proxy ARP or proxy NDP
+        /// does. Clients may learn its MAC address instead of the holder's.
+        ///
+        /// Exclude the virtual IPs from proxy ARP or proxy NDP on that device. The problem clears within three minutes.
+        "proxy_arp" ProxyArp {
+            /// The virtual IPs, all of one family.
+            addresses: Vec<IpAddr>,
+            /// The device's hardware address.
+            mac: String,
+            /// The node that serves them.
+            node: NodeName,
+        } => "device {mac} answers for {}, which node {node} serves, and for unrelated addresses too, so clients may learn \
+            its MAC address: exclude the virtual IPs from its proxy {}",
+            summarise(addresses.iter().copied()).unwrap_or_default(),
+            if addresses.iter().any(IpAddr::is_ipv6) { "NDP" } else { "ARP" };
     }
 }
 

@@ -221,6 +221,7 @@ impl Node {
                 | Fact::CannotStore(_)
                 | Fact::RecorderStopped(_)
                 | Fact::LocalRoutes(_)
+                | Fact::Responders(_)
                 | Fact::HistoryDigest(_)
                 | Fact::EndpointFailure(_)
                 | Fact::Files(_)

@@ -13,6 +13,7 @@ use super::log_levels::differing_sections;
 use super::view::View;
 use crate::api::config::Alarm;
 use crate::api::host::FailedHook;
+use crate::api::responders::Responders;
 use crate::api::service_types::RemarkKind;
 use crate::api::status::{InterfaceStatus, NodeName, NodeStatus, Status, Warning};
 use crate::api::timing_status::Misfit;
@@ -30,12 +31,7 @@ impl Overview<'_> {
                 to: node,
                 port: self.settings.endpoint.port(),
             }));
-            let others = details.other_holders.iter();
-            warnings.extend(others.map(|other| Warning::OtherHolder {
-                address: other.address,
-                mac: other.mac.clone(),
-                node,
-            }));
+            warnings.extend(Responders::warnings(details.responders.as_ref(), &details.other_holders, node));
             if !details.unannounced.is_empty() {
                 warnings.push(Warning::AnnouncementsDropped { node, addresses: details.unannounced.clone() });
             }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use standin_cluster::summarise;
@@ -56,6 +56,8 @@ pub(crate) struct OtherHolders {
     /// Where the others were asked for.
     places: Vec<Placed>,
     answers: Vec<OtherHolder>,
+    /// All addresses of the file.
+    virtual_ips: BTreeSet<IpAddr>,
 }
 
 impl OtherHolders {
@@ -65,6 +67,7 @@ impl OtherHolders {
         let mut found = Self::default();
         for Address { public, claim, .. } in &file.addresses {
             let (address, prefix) = (public.address, public.bits);
+            found.virtual_ips.insert(address);
             if host.has_gateway(public) {
                 found.gateways.push(address);
             } else if claim.is_none() && should_ask(address) {
@@ -109,59 +112,33 @@ impl OtherHolders {
 
     /// The hardware addresses that answer for unrelated addresses too, as a network with proxy ARP does. Their answers prove nothing.
     fn proxies(&self, answers: &[&OtherHolder]) -> BTreeSet<String> {
-        let asked: BTreeSet<_> = self.places.iter().map(|place| place.address).collect();
         let samples: BTreeMap<_, _> = answers.iter().map(|answer| (&answer.mac, answer.address)).collect();
-
-        let mut controls = Vec::new();
-        for place in self.places.iter().filter(|place| samples.values().any(|one| *one == place.address)) {
-            let unrelated = distant_addresses(place.address, place.prefix).into_iter();
-            let unrelated = unrelated.filter(|address| !asked.contains(address));
-            controls.extend(unrelated.map(|address| Placed { address, ..place.clone() }));
+        if samples.is_empty() {
+            return BTreeSet::new();
         }
-        ask(&controls, BTreeSet::new()).unwrap_or_default().into_iter().map(|answer| answer.mac).collect()
-    }
-}
 
-/// Two addresses that the owner of `address` is unlikely to have too: in the other half of its network, unless that is tiny.
-/// One of them may be the network's own address, or its broadcast address.
-fn distant_addresses(address: IpAddr, prefix: u8) -> [IpAddr; 2] {
-    let host_bits = if address.is_ipv4() { 32_u8 } else { 128 }.saturating_sub(prefix);
-    let half = 1_u128 << if host_bits < 3 { 7 } else { host_bits - 1 };
-    [half, half | 2].map(|flipped| match address {
-        IpAddr::V4(address) => Ipv4Addr::from_bits(address.to_bits() ^ flipped as u32).into(),
-        IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() ^ flipped).into(),
-    })
+        let sampled: BTreeSet<_> = samples.into_values().collect();
+        let places = self.places.iter().filter(|place| sampled.contains(&place.address));
+        let found = with_net(async |net| {
+            net.set_virtual_ips(self.virtual_ips.clone());
+            net.find_proxies(places.cloned().collect()).await
+        });
+        found.unwrap_or_default()
+    }
 }
 
 fn ask(places: &[Placed], balanced: BTreeSet<IpAddr>) -> io::Result<Vec<OtherHolder>> {
     if places.is_empty() {
         return Ok(Vec::new());
     }
-    let (facts, _unread) = unbounded_channel();
-    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
-    runtime.block_on(async {
-        let net = Net::open(facts).await?;
+    with_net(async |net| {
         net.set_balanced(balanced);
         net.find_other_hosts(places).await
     })
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn distant_addresses_are_in_the_same_network_if_that_has_room() {
-        for (address, prefix, expected) in [
-            ("192.0.2.10", 24, ["192.0.2.138", "192.0.2.136"]),
-            ("192.0.2.10", 29, ["192.0.2.14", "192.0.2.12"]),
-            ("192.0.2.10", 32, ["192.0.2.138", "192.0.2.136"]),
-            ("fd00::10", 64, ["fd00::8000:0:0:10", "fd00::8000:0:0:12"]),
-        ] {
-            assert_eq!(
-                distant_addresses(address.parse().unwrap(), prefix).map(|it| it.to_string()),
-                expected
-            );
-        }
-    }
+fn with_net<T>(query: impl AsyncFnOnce(Net) -> io::Result<T>) -> io::Result<T> {
+    let (facts, _unread) = unbounded_channel();
+    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default())?;
+    runtime.block_on(async { query(Net::open(facts).await?).await })
 }

@@ -236,6 +236,7 @@ impl Active {
         self.metrics.listen(file.metrics, own_addresses(&file, self.started_as.into_iter().chain(node)));
         self.net.configure_addresses(file.preferred_addresses());
         self.net.set_balanced(file.balanced_addresses());
+        self.net.set_virtual_ips(file.addresses.iter().map(|address| address.public.address).collect());
         let label = |one: &Address| Some((one.public.address, one.label.clone()?));
         self.net.label(file.addresses.iter().filter_map(label).collect());
         let served = file.addresses.iter().filter(|address| !is_witness && file.permits(node, address));

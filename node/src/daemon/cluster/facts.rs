@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use standin_cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey};
+use standin_cluster::{Cluster, Fact, KeyStatus, OtherHolder, PeerKey, Responders};
 use standin_core::host;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
@@ -106,11 +107,19 @@ pub(super) struct DuplicateWatch {
     net: Option<Net>,
     revision: Option<[u64; 3]>,
     reported: Vec<net::OtherHolder>,
+    responders: Option<Arc<Responders>>,
 }
 
 impl DuplicateWatch {
     pub(super) const fn new(net: Net) -> Self {
-        Self { net: Some(net), revision: None, reported: Vec::new() }
+        Self { net: Some(net), revision: None, reported: Vec::new(), responders: None }
+    }
+
+    /// A fact at the first call, and whenever the second holders or the proxies have changed.
+    pub(super) fn new_responders(&mut self) -> Option<Fact> {
+        let responders = self.net.as_ref()?.responders();
+        let before = self.responders.replace(Arc::clone(&responders));
+        (before != self.responders).then(|| Fact::Responders(Responders::clone(&responders)))
     }
 
     /// A fact if another host has answered for a provisional address since the last call.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use serde::Serialize;
+use standin_cluster::Responders;
 use standin_core::host::FileError;
 use standin_ctdb::{HOST_STATE, MOVES_OF, NoLeases};
 
@@ -19,6 +20,8 @@ use crate::runtime::jobs::HostAnswers;
 struct HostState {
     /// Devices that answer for addresses of this host.
     other_holders: Vec<OtherHolder>,
+    /// Which of them are holders, and which are proxies. The tool of release 0.8.0 reads only the list above.
+    responders: Responders,
     /// The cluster lock, while an attempt to take it hangs.
     #[serde(skip_serializing_if = "Option::is_none")]
     hanging_lock: Option<String>,
@@ -51,10 +54,12 @@ impl HostAnswers for HostFiles {
     fn read(&self, name: &str) -> Option<Result<Vec<u8>, FileError>> {
         if name == HOST_STATE {
             let other_holders = self.net.as_ref().map(Net::other_holders).unwrap_or_default();
+            let responders = Arc::unwrap_or_clone(self.net.as_ref().map_or_default(Net::responders));
             let hanging_lock = lock(&self.hanging_lock).clone();
             let scripts_with_records = lock(&self.late_scripts).clone();
             let no_leases = lock(&self.no_leases).as_ref().map(ToString::to_string);
-            let state = HostState { other_holders, hanging_lock, scripts_with_records, no_leases };
+            let state =
+                HostState { other_holders, responders, hanging_lock, scripts_with_records, no_leases };
             return Some(serde_json::to_vec(&state).map_err(|_| FileError::Missing));
         }
         name.strip_prefix(MOVES_OF).map(|address| moves::of(&self.moves, address))

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use standin_cluster::Responders;
 use standin_core::time::{Duration, Instant};
 use standin_ctdb::Ctdb;
 use standin_ctdb::moves::{Reason, Unfit};
@@ -44,7 +45,7 @@ pub(super) fn snapshot(
     machine: &Ctdb,
     scripts: &Scripts,
     fencing: Option<&Fencing>,
-    other_holders: usize,
+    responders: &Responders,
     now: Instant,
 ) -> Snapshot {
     let of_node = |pnn: Pnn| Some((pnn.0, machine.address(pnn)?, machine.hears(now, pnn)));
@@ -74,12 +75,12 @@ pub(super) fn snapshot(
         protected: None,
         problems: BTreeMap::new(),
     };
-    snapshot.problems = problems(&snapshot, other_holders);
+    snapshot.problems = problems(&snapshot, responders);
     snapshot
 }
 
 /// The problems that this node knows without asking the others, as `standin status` does. Each node reports its own.
-fn problems(snapshot: &Snapshot, other_holders: usize) -> BTreeMap<&'static str, usize> {
+fn problems(snapshot: &Snapshot, responders: &Responders) -> BTreeMap<&'static str, usize> {
     let no_majority = snapshot.lease_left == Some(Duration::ZERO);
     let unserved = snapshot.addresses.iter().filter(|(_, holder, _)| holder.is_none() && !no_majority);
     let states =
@@ -88,7 +89,8 @@ fn problems(snapshot: &Snapshot, other_holders: usize) -> BTreeMap<&'static str,
         ("lost", snapshot.nodes.iter().filter(|(_, _, heard)| !heard).count()),
         ("no_majority", no_majority.into()),
         ("unserved", unserved.count()),
-        ("other_holder", other_holders),
+        ("other_holder", responders.holders.len()),
+        ("proxy_arp", responders.proxies.len()),
         ("fence_fallback", snapshot.fence.as_ref().is_some_and(|(_, why)| why.is_some()).into()),
     ];
     states.chain(others).collect()

@@ -272,17 +272,19 @@ impl HostOps<Ctdb> for CtdbHostOps {
                 moved.iter().for_each(|one| metrics.moved(metrics::cause(&one.reason)));
                 metrics.fence_repairs = self.fencing.as_ref().map_or(0, Fencing::repairs);
                 metrics.publish(|now| {
-                    let other_holders = self.watch.as_ref().map_or(0, |net| net.other_holders().len());
-                    metrics::snapshot(machine, &self.scripts, self.fencing.as_ref(), other_holders, now)
+                    let responders = self.watch.as_ref().map_or_default(Net::responders);
+                    metrics::snapshot(machine, &self.scripts, self.fencing.as_ref(), &responders, now)
                 });
             }
             let changes = machine.public_address_changes();
             if std::mem::replace(&mut self.addresses_seen, changes) != changes
                 && let Some(net) = &self.watch
-                && let Err(error) = net.hold(&held(machine).collect::<Vec<_>>())
             {
-                tracing::warn!(%error, "cannot receive ARP: duplicate addresses are not detected");
-                self.watch = None;
+                net.set_virtual_ips(machine.public_addresses().map(|public| public.address).collect());
+                if let Err(error) = net.hold(&held(machine).collect::<Vec<_>>()) {
+                    tracing::warn!(%error, "cannot receive ARP: duplicate addresses are not detected");
+                    self.watch = None;
+                }
             }
         });
     }

@@ -11,7 +11,7 @@ const REPLY: u16 = 2;
 /// A hardware address that no host has: it is reserved for documentation (RFC 9542).
 const NOBODY: [u8; 6] = [0x00, 0x00, 0x5e, 0x00, 0x53, 0x00];
 /// The sender of a request to [`NOBODY`], by which its reply is recognised: the dummy address of RFC 7600.
-const DUMMY: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+pub(super) const DUMMY: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
 
 /// The broadcast reply that follows a [`request`] for one's own address. Some neighbours heed only one of the two.
 pub(in crate::net) fn gratuitous_reply(mac: [u8; 6], address: Ipv4Addr) -> Vec<u8> {
@@ -41,6 +41,11 @@ pub(in crate::net) fn request_to_nobody(mac: [u8; 6], address: Ipv4Addr) -> Vec<
 /// Whether an ARP packet, without its Ethernet header, answers a [`request_to_nobody`].
 pub(in crate::net) fn is_from_network(packet: &[u8]) -> bool {
     is_reply(packet) && packet.get(24..28) == Some(&DUMMY.octets())
+}
+
+/// Whether an ARP packet, without its Ethernet header, answers a [`probe`].
+pub(super) fn answers_probe(packet: &[u8]) -> bool {
+    is_reply(packet) && packet.get(24..28) == Some(&Ipv4Addr::UNSPECIFIED.octets())
 }
 
 /// An ordinary request.

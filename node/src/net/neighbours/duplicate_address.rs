@@ -14,6 +14,7 @@ use nix::sys::socket::{LinkAddr, recvfrom};
 use serde::{Deserialize, Serialize};
 use socket2::{Domain, Protocol, Socket, Type};
 use standin_base::defence::{self, Defence, Lease, Packet};
+use standin_cluster::Responders;
 use standin_core::host::Placed;
 use standin_core::time;
 use tokio::io::Interest;
@@ -21,6 +22,7 @@ use tokio::io::unix::AsyncFd;
 use tokio::sync::Notify;
 
 use super::address_filter::Field;
+use super::responders::Claimants;
 use super::{arp, ndp};
 use crate::clock::Clock;
 use crate::os::mutex::lock;
@@ -56,19 +58,31 @@ pub(in crate::net) struct Held {
     has_work: Notify,
     /// When the addresses last changed, and the sockets that have been filtered since.
     filters: Mutex<(Option<Instant>, Vec<Filtered>)>,
+    /// Who claims the addresses, and the last report that was made of it. The defence reads neither.
+    pub(super) claimants: Mutex<Claimants>,
+    pub(super) responders: Mutex<Arc<Responders>>,
+    /// `claimants` has a new claim.
+    pub(super) has_claim: Notify,
 }
 
 type Filtered = (Field, Arc<Socket>);
 
 impl Default for Held {
     fn default() -> Self {
-        let (defence, has_work, filters) = Default::default();
-        Self { defence, clock: Mutex::new(Clock::start_steady()), has_work, filters }
+        Self {
+            defence: Mutex::default(),
+            clock: Mutex::new(Clock::start_steady()),
+            has_work: Notify::new(),
+            filters: Mutex::default(),
+            claimants: Mutex::default(),
+            responders: Mutex::default(),
+            has_claim: Notify::new(),
+        }
     }
 }
 
 impl Held {
-    fn now(&self) -> time::Instant {
+    pub(super) fn now(&self) -> time::Instant {
         lock(&self.clock).now()
     }
 
@@ -93,6 +107,7 @@ impl Held {
             let (_, filtered) =
                 std::mem::replace(&mut *lock(&self.filters), (Some(Instant::now()), Vec::new()));
             filtered.iter().for_each(|(field, socket)| field.pass_all(socket));
+            lock(&self.claimants).retain(|address| defence.held().contains_key(address));
         }
         new
     }
@@ -145,6 +160,47 @@ pub(in crate::net) struct Claim {
     to_all: bool,
     /// Whether the sender has shown by this packet that it is the network itself, and no host.
     pub(in crate::net) is_from_network: bool,
+    pub(super) evidence: Evidence,
+}
+
+/// How strongly a claim suggests that its sender has the address itself, from the weakest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Evidence {
+    /// It has answered an ordinary ARP request, or an announcement. Every proxy does that.
+    Reply,
+    /// It has answered a probe. Some proxies do that, but for IPv4 not Linux.
+    ProbeReply,
+    /// It has sent an ARP request from the address, or an advertisement that overrides caches. No proxy does that.
+    Use,
+}
+
+/// A neighbour. It may be a proxy on one link, or for one family, and not for another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Device {
+    pub(super) mac: [u8; 6],
+    /// The interface on which it is heard.
+    pub(super) index: usize,
+    is_ipv6: bool,
+}
+
+impl Claim {
+    pub(super) const fn device(&self) -> Device {
+        Device { mac: self.mac, index: self.index, is_ipv6: self.address.is_ipv6() }
+    }
+
+    /// A claim by the device with this number to an address in 192.0.2.0/24.
+    #[cfg(test)]
+    pub(super) const fn sample(device: u8, host: u8, evidence: Evidence) -> Self {
+        let address = IpAddr::V4(Ipv4Addr::new(192, 0, 2, host));
+        Self {
+            mac: [2, 0, 0, 0, 0, device],
+            address,
+            index: 1,
+            to_all: false,
+            is_from_network: false,
+            evidence,
+        }
+    }
 }
 
 /// A socket that receives the ARP packets of all interfaces, and does not block.
@@ -200,6 +256,7 @@ impl Listener {
                             continue;
                         };
                         let Some(interface) = contested(claim, interfaces).await else { continue };
+                        lock(&held.claimants).note(held.now(), &claim);
                         if claim.is_from_network {
                             lock(&held.defence).network_answered(address, mac);
                             continue;
@@ -208,6 +265,7 @@ impl Listener {
                         if held.update(|defence, now| defence.claimed(now, heard)) {
                             warn(claim);
                         }
+                        held.has_claim.notify_one();
                     }
                     Err(Errno::EINTR) => {}
                     Err(_) => {
@@ -232,7 +290,13 @@ pub(in crate::net) fn claim(packet: &[u8], from: &LinkAddr) -> Option<Claim> {
     };
     let to_all = matches!(from.pkttype(), libc::PACKET_BROADCAST | libc::PACKET_MULTICAST);
     let is_from_network = address.is_ipv4() && arp::is_from_network(packet);
-    Some(Claim { mac, address, index: from.ifindex(), to_all, is_from_network })
+    let evidence = match address {
+        IpAddr::V4(_) if arp::answers_probe(packet) => Evidence::ProbeReply,
+        IpAddr::V4(_) if arp::is_reply(packet) => Evidence::Reply,
+        IpAddr::V6(_) if !ndp::overrides(packet) => Evidence::ProbeReply,
+        IpAddr::V4(_) | IpAddr::V6(_) => Evidence::Use,
+    };
+    Some(Claim { mac, address, index: from.ifindex(), to_all, is_from_network, evidence })
 }
 
 /// The sender that an ARP packet names. A probe's address is 0.0.0.0, which no host has.

@@ -13,7 +13,7 @@ use standin_base::defence::AZURE_NETWORK;
 use standin_core::address_options::is_link_local;
 use standin_core::host::Placed;
 
-use super::duplicate_address::{OtherHolder, PROBE_TIMEOUT, arp_socket, claim, ndp_socket, shown};
+use super::duplicate_address::{Claim, OtherHolder, PROBE_TIMEOUT, arp_socket, claim, ndp_socket, shown};
 use super::{arp, ndp};
 use crate::net::Net;
 use crate::net::kernel_state::KernelState;
@@ -24,6 +24,8 @@ use crate::os::thread_pool::spawn_blocking;
 
 /// How often each address is asked for: a probe or its answer may be lost.
 const ROUNDS: usize = 3;
+/// The same for a proxy, which may answer 0.8 s late: the answers to the first two rounds arrive in time.
+const PROXY_ROUNDS: usize = 4;
 /// So many probes are sent, or packets read, between two pauses.
 const BATCH: usize = 64;
 const PAUSE: Duration = Duration::from_millis(2);
@@ -39,7 +41,15 @@ pub(in crate::net) struct Search {
     network_macs: BTreeSet<[u8; 6]>,
     /// Who has replied, by the interface on which it was asked.
     replies: BTreeMap<u32, [u8; 6]>,
+    /// Every claim to an address that was asked for.
+    claims: Vec<Claim>,
     sender: RawSockets,
+}
+
+/// An Ethernet frame, and the index of the interface that is to send it.
+pub(super) struct Frame {
+    pub(super) index: u32,
+    pub(super) bytes: Vec<u8>,
 }
 
 impl Net {
@@ -115,6 +125,26 @@ impl Search {
             macs.retain(|mac| *mac != AZURE_NETWORK && !self.network_macs.contains(mac));
         }
         Ok(self.into_holders())
+    }
+
+    /// Asks the questions with these frames instead of probes, several times. Returns all answers, late ones too.
+    pub(super) fn exchange(mut self, frames: &[Frame]) -> io::Result<Vec<Claim>> {
+        if frames.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let sockets = self.open()?;
+        for _ in 0..PROXY_ROUNDS {
+            for batch in frames.chunks(BATCH) {
+                for frame in batch {
+                    // A link that is down has no neighbours to ask.
+                    let _ = self.sender.frames(frame.index, std::slice::from_ref(&frame.bytes));
+                }
+                self.listen(&sockets, PAUSE);
+            }
+            self.listen(&sockets, PROBE_TIMEOUT);
+        }
+        Ok(self.claims)
     }
 
     fn run(&mut self, sockets: &[Socket]) -> io::Result<()> {
@@ -193,6 +223,7 @@ impl Search {
                         && !self.own_macs.contains(&claim.mac)
                         && self.concerns(claim.address, claim.index)
                     {
+                        self.claims.push(claim);
                         if claim.is_from_network {
                             self.network_macs.insert(claim.mac);
                             continue;

@@ -1,7 +1,8 @@
 //! Listens for the ARP and neighbour discovery of other hosts, which shows that this host's switch port works.
 //!
 //! `arp` and `ndp` build the packets that `announcements` sends. `duplicate_address` and `holder_search` find other holders
-//! of an address, `beacon_socket` carries beacons, and `router_probe` tests a router.
+//! of an address, and `proxies` and `responders` tell those from proxy ARP. `beacon_socket` carries beacons, and
+//! `router_probe` tests a router.
 
 pub(super) mod address_filter;
 pub(crate) mod announcements;
@@ -11,6 +12,8 @@ pub(super) mod duplicate_address;
 pub(super) mod guests;
 pub(super) mod holder_search;
 pub(super) mod ndp;
+mod proxies;
+mod responders;
 pub(crate) mod router_probe;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -55,6 +55,11 @@ pub(in crate::net) fn advertised(packet: &[u8]) -> Option<Ipv6Addr> {
     is_advertisement.then_some(Ipv6Addr::from(*message.get(8..)?.first_chunk::<16>()?))
 }
 
+/// Whether an IPv6 packet with a neighbour advertisement overrides caches. A proxy's answer must not (RFC 4861, 7.2.8).
+pub(super) fn overrides(packet: &[u8]) -> bool {
+    packet.get(44).is_some_and(|flags| flags & OVERRIDE != 0)
+}
+
 /// The source and the target of an IPv6 packet, if it is a neighbour solicitation or advertisement.
 pub(in crate::net) fn source_and_target(packet: &[u8]) -> Option<[Ipv6Addr; 2]> {
     let (header, message) = packet.split_first_chunk::<40>()?;

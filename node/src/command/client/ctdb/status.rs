@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::Deserialize;
 use standin_cluster::{
-    AddressStatus, NodeStatus, OtherHolder, Private, Problem, ServiceFault, Status, Warning,
+    AddressStatus, NodeStatus, OtherHolder, Private, Problem, Responders, ServiceFault, Status, Warning,
 };
 use standin_core::bytes::Wire as _;
 use standin_ctdb::types::{ControlFlags, NodeFlags, Opcode, Pnn, RunState};
@@ -35,6 +35,7 @@ struct NodeReplies {
 #[serde(default)]
 struct HostState {
     other_holders: Vec<OtherHolder>,
+    responders: Option<Responders>,
     hanging_lock: Option<String>,
     no_leases: Option<String>,
     scripts_with_records: Vec<String>,
@@ -195,9 +196,11 @@ fn warnings(status: &Status, replies: &BTreeMap<u32, NodeReplies>) -> Vec<Warnin
         let unheard = unheard.filter_map(|other| status.node(other.0));
         let port = crate::os::services::service_port().unwrap_or(standin_cluster::PORT);
         warnings.extend(unheard.map(|other| Warning::UdpBlocked { from: other.name(), to: node, port }));
-        let other_holder =
-            |one: &OtherHolder| Warning::OtherHolder { address: one.address, mac: one.mac.clone(), node };
-        warnings.extend(reply.host.other_holders.iter().map(other_holder));
+        warnings.extend(Responders::warnings(
+            reply.host.responders.as_ref(),
+            &reply.host.other_holders,
+            node,
+        ));
     }
     warnings
 }
