@@ -50,6 +50,7 @@ impl Node {
         self.commands.follow_forced_list(cx, &self.quorum);
         self.transport.update_paths(cx, &self.settings, self.quorum.membership(), &self.peers);
         self.assignment.invalidate();
+        self.peer_histories.follow(cx, &self.peers);
         for peer in removed {
             self.addresses.peer_may_have_served(None, &peer.lists);
             self.peer_lists_changed(cx, peer.member, &peer.lists, &Lists::default());
@@ -117,6 +118,7 @@ impl Node {
         if !update.was_up {
             let (up, all) = self.peers.counts();
             cx.notice(Notice::NodeUp { node, at, up, all });
+            self.peer_histories.follow(cx, &self.peers);
         }
         let (from, to) = (update.state_before.flags, state.flags);
         if from != to {
@@ -178,6 +180,7 @@ impl Node {
                 false => Notice::NodeDown { node, at, up, all },
             });
             self.transport.peer_lost(cx, at);
+            self.peer_histories.follow(cx, &self.peers);
             if self.settings.plants.has(Plant::SilenceCountsAsLoss) {
                 self.report_loss(cx, at);
             }

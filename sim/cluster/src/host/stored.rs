@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use standin_cluster::{BeaconRecord, Config, MoveRecord};
+use standin_cluster::{BeaconRecord, Config, MoveRecord, StoredHistory, UnixMicros};
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 
@@ -42,6 +42,10 @@ pub(crate) struct Files {
     pub(super) served_until: Option<i64>,
     /// The last entries of the history of moves.
     pub(crate) moves: Vec<MoveRecord>,
+    /// `history.json`.
+    pub(crate) history: Arc<StoredHistory>,
+    /// When a daemon has last noted that it had a lease.
+    pub(super) observed_until: Option<UnixMicros>,
     /// The host and the boot in which a daemon has seen the end of the cluster's start-up.
     pub(super) started_in: Option<(HostId, u32)>,
     /// When a daemon that has started without its addresses' network looks for it again.

@@ -19,6 +19,7 @@ pub(super) const PROOFS: &[Proof] = &[
     ("recorded-move-happened", || move_is_invented(Some(2), Some(0))),
     ("recorded-move-happened", || move_is_invented(None, Some(0))),
     ("recorded-move-happened", || move_is_invented(Some(0), None)),
+    ("histories-are-equal", history_cannot_be_fetched),
     ("routed-outage-is-reported", || watch_differs("true", Some(false), "default-route-del all")),
     ("routed-outage-is-reported", || watch_differs("none", Some(false), "default-route-del all")),
     ("routed-outage-is-reported", || watch_differs("none", Some(false), "gateway-stale all")),
@@ -41,6 +42,15 @@ fn status_differs_from_the_hosts() -> Option<&'static str> {
     cluster.0.world.inject(&Fault::PowerOff(Target::One(HostId(2))));
     cluster.pass_secretly();
     cluster.broken_within(1)
+}
+
+/// The run counts as healed, although n2 still has no stream to the others.
+fn history_cannot_be_fetched() -> Option<&'static str> {
+    let mut cluster = CalmCluster::new(&[]);
+    cluster.act("firewall n2 in tcp");
+    cluster.act("restart-gracefully n0");
+    assert_eq!(cluster.broken_within(90), None);
+    cluster.broken_at_the_end()
 }
 
 /// The file has `option`, and the daemons use another value.
