@@ -22,6 +22,9 @@ pub(super) struct Sample {
     pub(super) place: Placed,
     /// The device, if it is to get the questions directly too. Linux answers those at once, but broadcasts only after up to
     /// 0.8 s, and not at all while 64 others wait.
+    ///
+    /// Without it only probes are sent, which change no neighbour's cache. A command needs that: its file may lack a virtual
+    /// IP that this host still has, and an ordinary request might then announce it.
     pub(super) mac: Option<[u8; 6]>,
 }
 
@@ -90,7 +93,9 @@ fn questions(
         match address {
             IpAddr::V4(address) => {
                 broadcasts.push(arp::probe(own_mac, address));
-                broadcasts.push(arp::request(own_mac, own_address.unwrap_or(arp::DUMMY), address));
+                if sample.mac.is_some() {
+                    broadcasts.push(arp::request(own_mac, own_address.unwrap_or(arp::DUMMY), address));
+                }
             }
             IpAddr::V6(address) => broadcasts.push(ndp::probe(own_mac, address)),
         }
