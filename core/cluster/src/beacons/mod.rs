@@ -218,6 +218,11 @@ impl Beacons {
         self.rivals.barred().contains(&address)
     }
 
+    /// Whether any address [is barred](Self::is_barred).
+    pub(crate) fn has_barred_address(&self) -> bool {
+        !self.rivals.barred().is_empty()
+    }
+
     /// In a pair, treats the affected addresses as the partner's until its beacons must have arrived.
     #[inline(never)]
     fn listen(&mut self, now: Instant, parts: &Parts<'_>, is_affected: impl Fn(IpAddr) -> bool) {

@@ -44,7 +44,8 @@ pub(super) struct Absence {
     /// The other addresses that this daemon has not seen served, until their outage is noted.
     #[cfg_attr(feature = "serde", serde(default))]
     unplaced: BTreeMap<IpAddr, Stored>,
-    /// Since when this node has had a quorum and heard all nodes. It is followed only while an address needs it.
+    /// Since when this node has had a quorum, heard all nodes and waited for no other cluster. It is followed only while
+    /// an address needs it.
     #[cfg_attr(feature = "serde", serde(default))]
     watched_since: Option<Instant>,
 }
@@ -140,7 +141,10 @@ impl Moves {
         if absence.unseen.is_empty() && absence.unplaced.is_empty() {
             return;
         }
-        if !overview.sees_all_nodes() {
+
+        // What another cluster serves is not down.
+        let is_waiting = overview.quorum.is_standing_back(cx.now) || overview.beacons.has_barred_address();
+        if is_waiting || !overview.sees_all_nodes() {
             absence.watched_since = None;
             return;
         }

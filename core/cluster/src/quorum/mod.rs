@@ -256,7 +256,7 @@ impl Quorum {
     }
 
     /// Whether this node leaves all addresses to a node that uses another list. The log calls that waiting.
-    fn is_standing_back(&self, now: Instant) -> bool {
+    pub(crate) fn is_standing_back(&self, now: Instant) -> bool {
         self.leases.defers_to_foreign_list(now)
     }
 
