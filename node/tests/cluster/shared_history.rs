@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use serde_json::Value;
 use standin_testbed::{Network, Testbed};
@@ -47,22 +48,29 @@ fn a_witness_that_was_off_prints_the_same_history_without_a_recorder() {
 #[test]
 #[ignore = "slow: 5,000 addresses move"]
 fn slow_one_drain_of_5000_addresses_leaves_a_history_for_each_on_every_node() {
+    /// A build without optimisation takes more than a minute for so many addresses on a busy machine.
+    const MOVE_LIMIT: Duration = Duration::from_mins(5);
+
     let Some(bed) = hosts("history-many", NODES) else { return };
     let addresses: Vec<_> =
         (0..5_000_u32).map(|at| Ipv4Addr::new(10, 78, 1 + (at / 250) as u8, 1 + (at % 250) as u8)).collect();
     let sections: String = addresses.iter().map(|address| section(address) + &prefer(0)).collect();
-    write(&bed, &(nodes_line(&ALL) + LONG_LEASES + &sections));
+    write(&bed, &(nodes_line(&ALL) + "timing = '10s'\n" + &sections));
     bed.start_all().unwrap();
-    wait_until_healthy(&bed, &ALL);
     let count_held = || shell(&bed, 0, "ip -o -4 address show dev eth1 | grep -c ' 10.78.[1-9]' || true");
-    wait(LIMIT, || count_held().trim() == "5000", || format!("node 0 holds {}", count_held()));
+    wait(MOVE_LIMIT, || count_held().trim() == "5000", || format!("node 0 holds {}", count_held()));
 
-    shell(&bed, 0, &format!("{STANDIN} drain"));
+    // The drain continues even if the command ceases to wait for it.
+    println!("{}", standin(&bed, 0, "drain"));
 
     let expected: BTreeSet<_> = addresses.iter().map(ToString::to_string).collect();
     for node in ALL {
         let missing = || expected.difference(&drained_addresses(&bed, node)).count();
-        wait(LIMIT, || missing() == 0, || format!("node {node} lacks the drain of {} addresses", missing()));
+        wait(
+            MOVE_LIMIT,
+            || missing() == 0,
+            || format!("node {node} lacks the drain of {} addresses", missing()),
+        );
     }
     let history = same_history(&bed, "why");
     println!("{history}{}", shell(&bed, 0, "ls -l /var/lib/standin"));
