@@ -54,6 +54,12 @@ const HOLDER_IS_CUT_OFF: Phase = Phase {
     repair: "cable-plug HOLDER",
     event: Some(|event| event.cause.blamed_node() == event.from && event.from != event.to),
 };
+/// A pair's holder stays while beacons pass on the clients' network.
+const HOLDER_IS_UNPLUGGED: Phase = Phase {
+    fault: "cable-pull HOLDER public and cable-pull HOLDER private",
+    repair: "cable-plug HOLDER public and cable-plug HOLDER private",
+    ..HOLDER_IS_CUT_OFF
+};
 const HOLDER_REBOOTS: Phase = Phase {
     fault: "power-off HOLDER",
     repair: "power-on HOLDER",
@@ -188,7 +194,7 @@ fn a_pair_gives_one_true_account_of_a_night() {
         HOLDER_STALLS,
         SERVICE_HANGS,
         STANDBY_IS_CUT_OFF,
-        HOLDER_IS_CUT_OFF,
+        HOLDER_IS_UNPLUGGED,
         HOLDER_REBOOTS,
         ALL_HOSTS_CRASH,
     ];
