@@ -23,7 +23,7 @@ struct Finding<'a> {
 enum Kind<'a> {
     NoMajority,
     /// A paragraph of [`advice`](super::advice).
-    Advice(String),
+    Advice(super::Advice),
     Nodes {
         state: NodeState,
         is_planned: bool,
@@ -51,8 +51,25 @@ pub(crate) struct Line {
 
 /// What needs attention, the most urgent first.
 pub(crate) fn lines(status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Line> {
+    in_words(&all(status, on_disk, reader), status, on_disk, reader)
+}
+
+/// Only what explains the verdict. Advice comes last, so that a host without a link names that before it suggests a forced
+/// quorum. But the warning of another program must precede the step that ends a drain.
+pub(super) fn lines_without_notes(status: &Status, reader: Reader<'_>) -> Vec<Line> {
+    let on_disk = OnDisk::default();
+    let mut findings = all(status, &on_disk, reader);
+
+    findings.retain(|finding| !finding.kind.is_note(status));
+    if !super::may_be_served_by_another(status) {
+        findings.sort_by_key(|finding| matches!(finding.kind, Kind::Advice(_)));
+    }
+    in_words(&findings, status, &on_disk, reader)
+}
+
+fn in_words(findings: &[Finding<'_>], status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Line> {
     let mut lines = Vec::new();
-    for finding in all(status, on_disk, reader) {
+    for finding in findings {
         let (label, tone) = finding.kind.label(status);
         lines.push(Line { label, tone, text: finding.describe(status, on_disk, reader), is_nested: false });
 
@@ -91,7 +108,8 @@ impl<'a> Finding<'a> {
     fn describe(&self, status: &Status, on_disk: &OnDisk, reader: Reader<'_>) -> String {
         match &self.kind {
             Kind::NoMajority => notes::majority(status),
-            Kind::Advice(text) | Kind::Note(text) => text.clone(),
+            Kind::Advice(advice) => advice.text.clone(),
+            Kind::Note(text) => text.clone(),
             Kind::Nodes { state, .. } => format!("{}: {}.", nodes::listed(&self.nodes), state.short(reader)),
             Kind::Warning(warning) => {
                 format!("{}.", warnings::describe(status, on_disk, warning, &self.nodes, reader))
@@ -104,6 +122,22 @@ impl<'a> Finding<'a> {
 }
 
 impl Kind<'_> {
+    /// Whether it only informs, and has no part in the verdict.
+    const fn is_note(&self, status: &Status) -> bool {
+        match self {
+            Self::Note(_) => true,
+            Self::Advice(advice) => advice.is_note,
+            Self::Warning(warning) => {
+                status.reload_expected && matches!(warning, Warning::NotReloaded { .. })
+            }
+            Self::NoMajority
+            | Self::Nodes { .. }
+            | Self::Risk(_)
+            | Self::Suggestion(_)
+            | Self::NoLeases(_) => false,
+        }
+    }
+
     const fn label(&self, status: &Status) -> (&'static str, Tone) {
         match self {
             Self::Nodes { is_planned: true, .. } | Self::Warning(Warning::Paused { .. }) => {
@@ -128,7 +162,7 @@ fn all<'a>(status: &'a Status, on_disk: &OnDisk, reader: Reader<'_>) -> Vec<Find
         all.push(Finding { steps, ..Finding::new(Kind::NoMajority) });
     }
     for advice in super::advice(status, on_disk, reader) {
-        all.push(Finding::new(Kind::Advice(advice.text)));
+        all.push(Finding::new(Kind::Advice(advice)));
     }
 
     all.extend(of_nodes(status, reader));

@@ -7,7 +7,7 @@ use standin_cluster::{Level, Occasion, OutageLength, Reader, Status};
 use standin_core::time::Duration;
 
 use super::verdict::Verdict;
-use super::{OnDisk, findings, nodes};
+use super::{findings, nodes};
 
 /// Chat services cut or refuse longer messages.
 const BYTES_MAX: usize = 3_000;
@@ -41,7 +41,7 @@ impl Message {
         }
         if verdict.level != Level::Healthy {
             lines.push(point_of_view(status));
-            for line in findings::lines(&with_few_warnings(status), &OnDisk::default(), reader) {
+            for line in findings::lines_without_notes(&with_few_warnings(status), reader) {
                 let indent = if line.is_nested { "  " } else { "" };
                 lines.push(format!("{indent}{}: {}", line.label, line.text));
             }
@@ -217,6 +217,31 @@ mod tests {
 
         assert!(text.starts_with("OUTAGE: no quorum, and no node is known to serve 10.0.0.10.\n"), "{text}");
         assert!(text.contains("Node 0 (10.0.0.1) reports this, and hears no other node."), "{text}");
+    }
+
+    #[test]
+    fn advice_follows_the_problems_and_notes_are_left_out() {
+        let mut status =
+            Status { majority: Some(false), quorum_lost: true, log_lines_dropped: 3, ..healthy() };
+        status.addresses[0].node = None;
+        lose(&mut status, 1);
+        lose(&mut status, 2);
+        let text = text(&status, Occasion::Change);
+
+        assert!(text.lines().last().unwrap().starts_with("Advice: The quorum is lost."), "{text}");
+        assert!(!text.contains("Note: "), "{text}");
+    }
+
+    #[test]
+    fn the_warning_of_another_program_precedes_the_step_that_ends_a_drain() {
+        let mut status = healthy();
+        status.addresses[0].node = None;
+        for node in &mut status.nodes {
+            node.problems.push(Problem::Drained { seconds_left: None });
+        }
+        let text = text(&status, Occasion::Change);
+
+        assert!(text.find("keepalived").unwrap() < text.find("standin undrain").unwrap(), "{text}");
     }
 
     #[test]
