@@ -47,7 +47,7 @@ pub(crate) struct Peer {
     pub(crate) up_since: Instant,
     /// When the first heartbeat of its present daemon arrived.
     #[cfg_attr(feature = "serde", serde(default))]
-    appeared: Instant,
+    pub(crate) appeared: Instant,
     /// When the last heartbeat under this node's list arrived.
     pub(crate) heard: Option<Instant>,
     /// The incarnation and number of the newest.

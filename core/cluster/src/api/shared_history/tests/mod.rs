@@ -19,8 +19,8 @@ use standin_leases::addresses::service_fault::ServiceFault;
 use super::SharedHistory;
 use crate::api::cause::{Cause, CauseLabel, CauseNode, UnixMicros};
 use crate::api::host::MoveRecord;
-use crate::testing::{ADDRESS, host, second};
 
+const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 const SECRET: &str = "hunter2";
 
 fn seeded(cases: u32) -> ProptestConfig {
@@ -34,6 +34,14 @@ fn seeded(cases: u32) -> ProptestConfig {
 /// Some time in 2027.
 fn at(seconds: i64) -> UnixMicros {
     UnixMicros((1_800_000_000 + seconds) * 1_000_000)
+}
+
+fn second(number: u64) -> Instant {
+    Instant::START + Duration::from_secs(number)
+}
+
+fn host(number: u8) -> IpAddr {
+    IpAddr::from([10, 0, 0, number])
 }
 
 fn address(number: u32) -> IpAddr {
