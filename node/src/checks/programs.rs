@@ -128,23 +128,7 @@ impl ClusterFile {
     }
 
     fn all_commands(&self) -> Vec<ProgramProbe> {
-        let Commands {
-            address_up,
-            address_down,
-            start,
-            unfit,
-            fit,
-            node_lost,
-            check_down,
-            check_up,
-            verdict,
-            ..
-        } = &self.commands;
-        let general = [address_up, address_down, start, unfit, fit, node_lost, check_down, check_up, verdict]
-            .into_iter()
-            .flatten();
-        let own = self.addresses.iter().flat_map(Address::hooks).map(|(_, command)| command);
-        let hooks: BTreeSet<_> = general.chain(own).collect();
+        let hooks: BTreeSet<_> = self.hooks_of_host(false).into_iter().map(|(_, command)| command).collect();
         let config = self.to_config();
         let checks = config.checks.iter().chain(config.holder_checks.iter().map(|one| &one.check));
         let mut commands: Vec<_> = hooks.into_iter().map(|hook| of_shell(hook.clone())).collect();

@@ -201,7 +201,8 @@ impl Survey {
         let size = bytes.len();
         if as_json {
             let nodes: Vec<Option<IpAddr>> = saved.iter().map(|source| source.node).collect();
-            let (incident, file) = (incident.map(Incident::to_json), output.to_string_lossy());
+            let incident = incident.map(Incident::to_json);
+            let file = output.to_string_lossy();
             print_json(
                 json!({ "incident": incident, "file": file, "bytes": size, "nodes": nodes, "missing": missing_json(&missing) }),
             );
@@ -216,9 +217,9 @@ impl Survey {
             "It has the recordings of {}.",
             joined(saved.iter().map(|source| &source.name), ", ")
         ));
-        missing
-            .iter()
-            .for_each(|(source, why)| sentence(format_args!("No recording of {}: {why}.", source.name)));
+        for (source, why) in &missing {
+            sentence(format_args!("No recording of {}: {why}.", source.name));
+        }
         Ok(())
     }
 

@@ -46,7 +46,8 @@ fn every_panel_shows_its_fault_and_none_is_green_without_data() {
     for (state, series) in states {
         let mut expected = Vec::new();
         for panel in dashboard["panels"].as_array().unwrap() {
-            let (title, is_tile) = (panel["title"].as_str().unwrap(), panel["type"] == "stat");
+            let title = panel["title"].as_str().unwrap();
+            let is_tile = panel["type"] == "stat";
             for target in panel["targets"].as_array().unwrap() {
                 assert!(!is_tile || target["instant"] == true, "{title} would go on showing its last value");
                 let query =

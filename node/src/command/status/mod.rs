@@ -69,7 +69,9 @@ pub(crate) fn status(status: &Status, socket: &Path, is_verbose: bool, as_json: 
         for warning in warnings::sentences(status, &on_disk, reader) {
             table::item(format_args!("Problem: {warning}."));
         }
-        orders::sentences(status, reader).iter().for_each(table::item);
+        for order in orders::sentences(status, reader) {
+            table::item(order);
+        }
         nodes::print_risks(status);
         next_steps::sentences(status, reader).iter().for_each(table::item);
         key::advice(status, reader).iter().for_each(table::item);

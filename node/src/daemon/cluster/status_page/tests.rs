@@ -420,7 +420,9 @@ fn three_nodes() -> Status {
     let mut status = Status::default();
     (status.majority, status.config_file) = (Some(true), Some("/etc/SECRET.toml".into()));
     status.nodes.extend((0..3).map(|number| NodeStatus::new(number, host(number))));
-    status.nodes.iter_mut().for_each(|node| node.up = true);
+    for node in &mut status.nodes {
+        node.up = true;
+    }
     status
 }
 
