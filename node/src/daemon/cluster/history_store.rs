@@ -3,11 +3,13 @@
 //! | module | job |
 //! |---|---|
 //! | `keeper` | that thread: it records, asks and answers peers, and publishes each change |
+//! | `pacing` | when it publishes, so that a mass failover is not slowed down |
 //! | `transfers` | cutting the messages between nodes into small parts |
 //! | `disk` | reading and writing the files, so that only the history suffers from a bad disk |
 
 mod disk;
 mod keeper;
+mod pacing;
 mod transfers;
 
 use std::net::IpAddr;

@@ -10,12 +10,10 @@ use standin_recording::collection::HistoryKind;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::disk::Disk;
+use super::pacing::Pacing;
 use super::transfers::{Step, Transfers};
 use super::{Event, HistoryView};
 use crate::state_files::history::NodeHistory;
-
-/// Changes are published at most so often. Thousands of addresses move in many small batches, and each new digest goes to all peers.
-const PUBLISH_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Keeper {
     history: NodeHistory,
@@ -25,10 +23,11 @@ pub(super) struct Keeper {
     order: Box<dyn Fn(Order)>,
     transfers: Transfers,
     started: std::time::Instant,
-    /// What the files, the page and the machine were given last.
-    published_revision: Option<u64>,
+    pacing: Pacing,
+    /// The last revision that `pacing` was told of.
+    revision: Option<u64>,
+    /// What the machine was given last.
     published_digest: Option<HistoryDigest>,
-    next_publication: Instant,
 }
 
 impl Keeper {
@@ -47,16 +46,21 @@ impl Keeper {
             order,
             transfers: Transfers::default(),
             started: std::time::Instant::now(),
-            published_revision: None,
+            pacing: Pacing::default(),
+            revision: None,
             published_digest: None,
-            next_publication: Instant::START,
         }
     }
 
     /// Runs until the daemon exits.
     pub(super) fn run(mut self, events: &Receiver<Event>) {
         loop {
-            if self.has_changed() && self.now() >= self.next_publication {
+            let revision = Some(self.history.shared.revision());
+            if self.revision != revision {
+                self.revision = revision;
+                self.pacing.changed(self.now());
+            }
+            if self.pacing.due().is_some_and(|due| self.now() >= due) {
                 self.publish();
             }
             if let Some(fetch) = self.history.shared.poll(self.now()) {
@@ -64,7 +68,10 @@ impl Keeper {
             }
 
             match events.recv_timeout(self.time_to_sleep()) {
-                Ok(Event::Moves { now, moves }) => self.history.record(now, &moves),
+                Ok(Event::Moves { now, moves }) => {
+                    self.history.record(now, &moves);
+                    self.pacing.moved(self.now(), moves.len());
+                }
                 Ok(Event::PeerDigest { peer, digest }) => self.peer_reported(peer, digest),
                 Ok(Event::Part { from, bytes, .. }) => self.receive(from, &bytes),
                 Ok(Event::Observed(until)) => self.disk.store_observed(until, &self.history),
@@ -73,7 +80,7 @@ impl Keeper {
             }
         }
 
-        if self.has_changed() {
+        if self.pacing.due().is_some() {
             self.publish();
         }
     }
@@ -82,13 +89,8 @@ impl Keeper {
         Instant::START + Duration(self.started.elapsed().as_micros() as u64)
     }
 
-    fn has_changed(&self) -> bool {
-        self.published_revision != Some(self.history.shared.revision())
-    }
-
     fn time_to_sleep(&self) -> std::time::Duration {
-        let publication = self.has_changed().then_some(self.next_publication);
-        match publication.into_iter().chain(self.history.shared.next_poll()).min() {
+        match self.pacing.due().into_iter().chain(self.history.shared.next_poll()).min() {
             Some(due) => std::time::Duration::from_micros(due.since(self.now()).0),
             None => std::time::Duration::MAX,
         }
@@ -102,8 +104,7 @@ impl Keeper {
             let _ = self.facts.send(Fact::HistoryDigest(shared.digest()));
         }
 
-        self.published_revision = Some(shared.revision());
-        self.next_publication = self.now() + PUBLISH_INTERVAL;
+        self.pacing.published(self.now());
     }
 
     fn peer_reported(&mut self, peer: IpAddr, digest: Option<HistoryDigest>) {
