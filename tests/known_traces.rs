@@ -17,7 +17,7 @@ const KNOWN: [(u64, u64); 2] = [(42, 0x4f6a_fae0_aeb8_b3d3), (1_000_003, 0xa645_
 const KNOWN_GOSSIP: [(u64, u64); 2] = [(42, 0x4956_e406_7583_3dc8), (1_000_004, 0xdeea_560f_4ad3_6422)];
 
 /// The same of a `standin.toml` cluster.
-const KNOWN_CLUSTER: [(u64, u64); 2] = [(1, 0xd8f3_8555_8c67_5bde), (42, 0x64ca_89bf_9892_ab3d)];
+const KNOWN_CLUSTER: [(u64, u64); 2] = [(1, 0xfeb1_7c66_6d63_54cb), (42, 0x9363_a7e7_0243_42cc)];
 
 fn hash_of<K: Kit>(seed: u64) -> u64 {
     run_seed::<K>(seed, &Overrides::default(), false).expect("a seed draws settings that can be").hash

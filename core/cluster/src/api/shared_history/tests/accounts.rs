@@ -116,7 +116,11 @@ fn a_node_that_has_missed_moves_adds_none() {
     let account = common_account(&[history_of(1, [out_of_sight(5, 60, (1, 1), (3, 4))]), witness]);
 
     assert_eq!(path(&account), [(1, 2), (2, 1), (1, 3)]);
-    assert!(account.events().iter().all(|event| event.downtime == ONE_SECOND && event.author == host(2)));
+    assert!(account.events().iter().all(|event| event.author == host(2)));
+
+    // The first holder has lived on, so it may have served after it was last heard.
+    let downtimes: Vec<_> = account.events().iter().map(|event| event.downtime).collect();
+    assert_eq!(downtimes, [EventDowntime::AtMost(seconds(1)), ONE_SECOND, ONE_SECOND]);
 }
 
 #[test]
