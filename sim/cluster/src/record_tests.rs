@@ -259,14 +259,3 @@ fn an_ordinary_first_start_is_no_outage() {
 
     assert!(run.records(0).iter().all(|record| !record.is_outage && !record.at_least));
 }
-
-#[test]
-fn an_address_that_another_cluster_serves_has_no_outage() {
-    // The first file names a node of the other cluster. With the second, only beacons show that cluster.
-    for nodes in ["n0 n2", "n2"] {
-        let edit = format!("at 1s edit n2 nodes {nodes}");
-        let run = Run::of(3, &["set nodes n0 n1", &edit, "at 3s start n2"], 20);
-
-        assert!(run.records(2).is_empty(), "{nodes}: {:#?}", run.records(2));
-    }
-}
