@@ -446,9 +446,8 @@ fn compare_downtimes(failure: &Failure) {
     const EARLY: f64 = 0.7;
     /// How many seconds less they may report.
     const LATE: f64 = 0.3;
-    /// How many seconds less than `standin why` a replay may report, because the figures are rounded.
-    const ROUNDING: f64 = 0.002;
-    /// How many seconds more. A replay counts from when the last heartbeat was sent, and web2 from when it read that.
+    /// By how many seconds a replay and `standin why` may differ. A replay has each node's own times, while the author of the
+    /// history's record learns of one end of the outage by a heartbeat.
     const DELIVERY: f64 = 0.05;
 
     let Some(mut bed) = hosts(failure.testbed_name, NODES) else { return };
@@ -482,8 +481,7 @@ fn compare_downtimes(failure: &Failure) {
     let figures = format!("client {measured:.3} s, why {why} s, replay {replayed} s: {outage}");
     println!("{figures}");
     assert_page_shows_outage(&page, outage, failure.title, &figures);
-    assert!(replayed > why - ROUNDING, "{figures}");
-    assert_in_time!(replayed < why + DELIVERY, "{figures}");
+    assert_in_time!((replayed - why).abs() < DELIVERY, "{figures}");
     let tolerated = (-LATE - injection)..(EARLY + injection);
     assert_in_time!(tolerated.contains(&(why - measured)), "{figures}");
 }

@@ -54,11 +54,16 @@ fn slow_one_drain_of_5000_addresses_leaves_a_history_for_each_on_every_node() {
     let Some(bed) = hosts("history-many", NODES) else { return };
     let addresses: Vec<_> =
         (0..5_000_u32).map(|at| Ipv4Addr::new(10, 78, 1 + (at / 250) as u8, 1 + (at % 250) as u8)).collect();
+    // Three unoptimised daemons on two cores would take their own overload for dead ports, so they send no beacons.
     let sections: String = addresses.iter().map(|address| section(address) + &prefer(0)).collect();
     let witnesses = format!("witnesses = ['{}']\n", Network::Private.address(2));
     write(
         &bed,
-        &(nodes_line(&ALL) + "timing = '5s'\n" + &witnesses + &sections + "[recorder]\nenabled = false\n"),
+        &(nodes_line(&ALL)
+            + "timing = '5s'\nbeacons = false\n"
+            + &witnesses
+            + &sections
+            + "[recorder]\nenabled = false\n"),
     );
     bed.start_all().unwrap();
     let count_held = || shell(&bed, 0, "ip -o -4 address show dev eth1 | grep -c ' 10.78.[1-9]' || true");

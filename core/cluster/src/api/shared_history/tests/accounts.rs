@@ -118,9 +118,10 @@ fn a_node_that_has_missed_moves_adds_none() {
     assert_eq!(path(&account), [(1, 2), (2, 1), (1, 3)]);
     assert!(account.events().iter().all(|event| event.author == host(2)));
 
-    // The first holder has lived on, so it may have served after it was last heard.
+    // The first two holders have lived on, so they may have served after they were last heard.
     let downtimes: Vec<_> = account.events().iter().map(|event| event.downtime).collect();
-    assert_eq!(downtimes, [EventDowntime::AtMost(seconds(1)), ONE_SECOND, ONE_SECOND]);
+    let bound = EventDowntime::AtMost(seconds(1));
+    assert_eq!(downtimes, [bound, bound, ONE_SECOND]);
 }
 
 #[test]
