@@ -25,7 +25,7 @@ const BECOME_PROXY: &str = "set -e; cd /proc/sys/net
 
 #[test]
 #[ignore = "slow: waits for several announcements"]
-fn slow_a_linux_proxy_shows_proxy_and_a_duplicate_beside_it_an_outage() {
+fn slow_a_linux_proxy_is_a_risk_and_a_duplicate_beside_it_an_outage() {
     let Some(bed) = hosts("toml-proxy", STRANGER + 1) else { return };
     for host in 0..=STRANGER {
         shell(&bed, host, "echo 0 >/proc/sys/net/ipv6/conf/eth1/disable_ipv6");
@@ -50,9 +50,12 @@ fn slow_a_linux_proxy_shows_proxy_and_a_duplicate_beside_it_an_outage() {
     wait(LIMIT, shows_proxy, || standin(&bed, 1, "status"));
 
     let text = standin(&bed, 1, "status");
-    for words in ["AT RISK", "exclude the virtual IPs from its proxy ARP", "from its proxy NDP"] {
+    for words in ["exclude the virtual IPs from its proxy ARP", "from its proxy NDP"] {
         assert!(has_words(&text, words), "{text}");
     }
+
+    let line = standin(&bed, 1, "status --nagios");
+    assert!(line.contains("WARNING"), "{line}");
 
     // The router usually answers after the stranger.
     shell(&bed, STRANGER, &format!("ip address add {} dev eth1", ADDRESSES[0]));
@@ -65,8 +68,8 @@ fn slow_a_linux_proxy_shows_proxy_and_a_duplicate_beside_it_an_outage() {
     };
     wait(LIMIT, shows_stranger, || standin(&bed, 1, "status"));
 
-    let text = standin(&bed, 1, "status");
-    assert!(has_words(&text, "OUTAGE: another device answers for"), "{text}");
+    let line = standin(&bed, 1, "status --nagios");
+    assert!(line.contains("CRITICAL"), "{line}");
 }
 
 fn mac(bed: &Testbed, host: usize) -> String {
