@@ -92,10 +92,22 @@ fn assert_history_continues(cluster: &Cluster, node: usize, before: &str) {
     wait(LIMIT, has_grown, || format!("{before}has become\n{}", stored(cluster, node, "moves.json")));
     let address = cluster.bed.addresses()[node];
     let shown = standin(&cluster.bed, node, &format!("why {address} --json")).out;
+    let why: serde_json::Value = serde_json::from_str(&shown).unwrap();
+    let moves = why["moves"].as_array().unwrap();
     for line in before.lines().filter(|line| line.contains(&format!("\"{address}\""))) {
-        let recorded: serde_json::Value = serde_json::from_str(line).unwrap();
-        assert!(shown.contains(recorded["time"].as_str().unwrap()), "{line} is not in {shown}");
+        let recorded = serde_json::from_str(line).unwrap();
+        assert!(moves.iter().any(|listed| is_same_move(listed, &recorded)), "{line} is not in {shown}");
     }
+}
+
+/// The shared history may have another node's record of a move, whose time differs by a moment.
+fn is_same_move(one: &serde_json::Value, other: &serde_json::Value) -> bool {
+    let [first, second] = [one, other].map(|record| {
+        let time = humantime::parse_rfc3339(record["time"].as_str().unwrap()).unwrap();
+        time.duration_since(std::time::UNIX_EPOCH).unwrap()
+    });
+
+    one["from"] == other["from"] && one["to"] == other["to"] && first.abs_diff(second).as_millis() < 500
 }
 
 /// Restarts 0.8.0, upgrades it, and goes back.
