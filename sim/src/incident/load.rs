@@ -31,7 +31,9 @@ pub(crate) struct Input {
 impl Input {
     /// Reads a collected or stored file, or a ring. Messages call it `name`.
     pub(crate) fn read(path: &Path, name: &Path) -> io::Result<Self> {
-        let (file, name, mut bytes) = (File::open(path)?, name.display().to_string(), Vec::new());
+        let file = File::open(path)?;
+        let name = name.display().to_string();
+        let mut bytes = Vec::new();
         (&file).take(ring::MAGIC.len() as u64).read_to_end(&mut bytes)?;
         if bytes == ring::MAGIC {
             // Whether its daemon still runs cannot be told from here.
