@@ -705,10 +705,11 @@ fn configure_addresses(bed: &Testbed, count: usize) {
     const PER_SUBNET: usize = 250;
 
     let mut text = nodes_line(&ALL);
-    for index in 0..count {
-        let address =
-            Ipv4Addr::from([10, 78, 1 + (index / PER_SUBNET) as u8, 1 + (index % PER_SUBNET) as u8]);
-        text += &section(&address);
+    for (subnet, first) in (1..).zip((0..count).step_by(PER_SUBNET)) {
+        let last = PER_SUBNET.min(count - first);
+        text += &format!(
+            "[[address]]\naddress = '10.78.{subnet}.1-10.78.{subnet}.{last}/16'\ninterface = 'eth1'\n"
+        );
     }
     write(bed, &text);
 }
@@ -751,7 +752,9 @@ fn the_default_ring_follows_the_number_of_addresses_at_a_reload_and_a_start() {
     // A reload grows the ring, but does not shrink it.
     for count in [5_000, 1_000] {
         configure_addresses(&bed, count);
-        shell(&bed, 0, &format!("{STANDIN} reload"));
+        let reload = bed.shell(0, &format!("{STANDIN} reload")).unwrap();
+        assert_in_time!(!reload.out.contains("could not be read within"), "{reload:?}");
+        assert!(reload.ok(), "{reload:?}");
         assert_ring(&bed, default_ring_mebibytes(5_000));
     }
 
