@@ -2,13 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::net::Ipv4Addr;
-use std::time::Duration;
 
 use serde_json::Value;
-use standin_testbed::{Network, Testbed};
+use standin_testbed::{Network, Options, Testbed, test_has, usable};
 
-use super::common::bed::{log, shows, wait};
+use super::common::bed::{log, optimised_standind, shows, unique, wait};
 use super::{
     ALL, LIMIT, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, section, shell, standin,
     wait_until_healthy, write,
@@ -48,38 +46,25 @@ fn a_witness_that_was_off_prints_the_same_history_without_a_recorder() {
 #[test]
 #[ignore = "slow: 5,000 addresses move"]
 fn slow_one_drain_of_5000_addresses_leaves_a_history_for_each_on_every_node() {
-    /// A build without optimisation takes more than a minute for so many addresses on a busy machine.
-    const MOVE_LIMIT: Duration = Duration::from_mins(5);
-
-    let Some(bed) = hosts("history-many", NODES) else { return };
-    let addresses: Vec<_> =
-        (0..5_000_u32).map(|at| Ipv4Addr::new(10, 78, 1 + (at / 250) as u8, 1 + (at % 250) as u8)).collect();
-    // Three unoptimised daemons on two cores would take their own overload for dead ports, so they send no beacons.
+    if !test_has(usable()) {
+        return;
+    }
+    let options = Options { public: 5_000, ..Options::new(NODES, &optimised_standind()) };
+    let bed = Testbed::without_ctdb(&unique("history-many"), &options).unwrap();
+    let addresses = bed.addresses();
     let sections: String = addresses.iter().map(|address| section(address) + &prefer(0)).collect();
-    let witnesses = format!("witnesses = ['{}']\n", Network::Private.address(2));
-    write(
-        &bed,
-        &(nodes_line(&ALL)
-            + "timing = '5s'\nbeacons = false\n"
-            + &witnesses
-            + &sections
-            + "[recorder]\nenabled = false\n"),
-    );
+    write(&bed, &(nodes_line(&ALL) + LONG_LEASES + &sections));
     bed.start_all().unwrap();
-    let count_held = || shell(&bed, 0, "ip -o -4 address show dev eth1 | grep -c ' 10.78.[1-9]' || true");
-    wait(MOVE_LIMIT, || count_held().trim() == "5000", || format!("node 0 holds {}", count_held()));
+    let count_held = || bed.reachable_on(0).unwrap().len();
+    wait(LIMIT, || count_held() == addresses.len(), || format!("node 0 holds {}", count_held()));
+    wait_until_healthy(&bed, &ALL);
 
-    // The drain continues even if the command ceases to wait for it.
-    println!("{}", standin(&bed, 0, "drain"));
+    shell(&bed, 0, &format!("{STANDIN} drain"));
 
     let expected: BTreeSet<_> = addresses.iter().map(ToString::to_string).collect();
     for node in ALL {
         let missing = || expected.difference(&drained_addresses(&bed, node)).count();
-        wait(
-            MOVE_LIMIT,
-            || missing() == 0,
-            || format!("node {node} lacks the drain of {} addresses", missing()),
-        );
+        wait(LIMIT, || missing() == 0, || format!("node {node} lacks the drain of {} addresses", missing()));
     }
     let history = same_history(&bed, "why");
     println!("{history}{}", shell(&bed, 0, "ls -l /var/lib/standin"));

@@ -1,6 +1,9 @@
 //! Clusters in network namespaces: the daemon that they run, and waiting until they serve.
 
+use std::fs;
 use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -9,6 +12,22 @@ use standin_testbed::{Client, Program, Testbed, assert_in_time, comes_true};
 /// The daemon that was built for these tests.
 pub(crate) fn standind() -> Program {
     Program::Standind { path: env!("CARGO_BIN_EXE_standind").into(), strict: false }
+}
+
+/// The daemon as it is packaged, for slow tests with thousands of addresses. Three unoptimised daemons would take their own
+/// overload for dead ports. The first call compiles for minutes, so such a test runs alone.
+pub(crate) fn optimised_standind() -> Program {
+    static PATH: LazyLock<PathBuf> = LazyLock::new(|| {
+        let built = xtask::build::program(&xtask::root(), "standin-node", "standind", "dist").unwrap();
+
+        // The testbed expects the command beside the daemon. Optimising that too would take minutes more.
+        let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("optimised");
+        fs::create_dir_all(&directory).unwrap();
+        fs::copy(env!("CARGO_BIN_EXE_standin"), directory.join("standin")).unwrap();
+        fs::copy(built, directory.join("standind")).unwrap();
+        directory.join("standind")
+    });
+    Program::Standind { path: PATH.clone(), strict: false }
 }
 
 /// A testbed's name that no other run of the tests has.
@@ -23,7 +42,7 @@ pub(crate) fn others(node: usize) -> Vec<usize> {
 
 /// What a node's daemon has logged.
 pub(crate) fn log(bed: &Testbed, node: usize) -> String {
-    std::fs::read_to_string(bed.folder(node).join("log/standind.log")).unwrap()
+    fs::read_to_string(bed.folder(node).join("log/standind.log")).unwrap()
 }
 
 /// Waits until every address that the client asks for answers from one of these nodes.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use standin_testbed::{Options, Testbed, assert_in_time, test_has, usable};
 
 use super::{HOLDER, OPTIONS, PAGE, get_json, on_client, port_of, request};
-use crate::common::bed::{log, standind, unique, wait};
+use crate::common::bed::{log, optimised_standind, unique, wait};
 use crate::{ALL, LIMIT, NODES, wait_out_start_up, write};
 
 const POLL: Duration = Duration::from_secs(2);
@@ -33,7 +33,7 @@ fn slow_two_hundred_viewers_of_five_thousand_addresses_stay_fresh_and_cost_no_le
     if !test_has(usable()) {
         return;
     }
-    let options = Options { public: 5_000, ..Options::new(NODES, &standind()) };
+    let options = Options { public: 5_000, ..Options::new(NODES, &optimised_standind()) };
     let bed = &Testbed::without_ctdb(&unique("page-load"), &options).unwrap();
     write(bed, &bed.cluster_file(OPTIONS));
     bed.start_all().unwrap();
