@@ -12,6 +12,8 @@ pub(crate) const USAGE: u8 = 64;
 pub(crate) const NO_DAEMON: u8 = 69;
 /// The configuration file is wrong, or this host is not as it needs it.
 pub(crate) const CONFIG: u8 = 78;
+/// With `--host`: ssh or sudo has failed, or the connection was lost. ssh has the same status for that.
+pub(crate) const NO_LOGIN: u8 = 255;
 
 /// The status of a command that has done its work.
 pub(crate) const fn well_if(is_well: bool) -> u8 {
@@ -44,5 +46,9 @@ impl Failure {
 
     pub(crate) fn no_daemon(what: impl Display) -> Self {
         Self { status: NO_DAEMON, what: what.to_string() }
+    }
+
+    pub(crate) fn no_login(what: impl Display) -> Self {
+        Self { status: NO_LOGIN, what: what.to_string() }
     }
 }

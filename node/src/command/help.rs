@@ -22,8 +22,13 @@ const COLUMNS: usize = 80;
 const NAME_COLUMNS: usize = 14;
 
 /// The global flags that a command refuses.
-const REFUSED: [(&str, &[&str]); 2] =
-    [("apply", &["json", "socket"]), ("demo", &["json", "socket", "instance"])];
+const REFUSED: [(&str, &[&str]); 5] = [
+    ("apply", &["json", "socket"]),
+    ("demo", &["host", "json", "socket", "instance"]),
+    ("import", &["host"]),
+    ("init", &["host"]),
+    ("key", &["host"]),
+];
 
 /// Adds to the program's help what its derived definition lacks.
 pub(super) fn complete(program: Command) -> Command {

@@ -1,10 +1,8 @@
 //! `standin incident list` and `save`: the recordings of all reachable nodes.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Write as _;
+use std::fs;
 use std::net::IpAddr;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
@@ -21,10 +19,12 @@ use super::failure::{Failure, Outcome, WELL};
 use super::incident_downtime::{self, Downtimes};
 use super::incident_sources::{Source, ask_all, sources};
 use super::incident_words::{Marked, Names, describe};
+use super::remote::{self, Call, Destination, caller};
 use super::table::{error, print, print_json, sentence};
 use super::why::downtime::{self, Qualifiers};
 use super::why::known::Known;
 use crate::config::words::joined;
+use crate::os::atomic_file::{self, Durability};
 use crate::os::instance;
 use crate::recorder::relay::unix_now;
 use crate::recorder::{AFTER, BEFORE};
@@ -103,6 +103,13 @@ pub(crate) fn incident(what: &Incidents, socket: Option<&Path>, as_json: bool) -
         Incidents::Save { id, output, last } => survey.save(id.as_deref(), *last, output, as_json)?,
     }
     Ok(WELL)
+}
+
+/// Has a node collect an incident, and writes the file on this machine.
+pub(super) fn save_from(host: &Destination, output: &Path) -> Outcome {
+    let call = Call::start(host, &remote::own_arguments(), None)?;
+    write_private(output, &call.delivery()?)?;
+    call.finish()
 }
 
 /// Whether a text has the form of an incident's ID.
@@ -194,9 +201,10 @@ impl Survey {
     fn save(&self, id: Option<&str>, last: Option<i64>, output: &Path, as_json: bool) -> Outcome<()> {
         let incident = if last.is_some() { None } else { Some(self.find(id)?) };
         let Collected { bytes, saved, missing } = self.collect(incident, last)?;
-        create_private(output)
-            .and_then(|mut file| file.write_all(&bytes))
-            .map_err(|error| Failure::refused(format!("{}: {error}", output.display())))?;
+        match caller::get() {
+            Some(caller) => caller.deliver(&bytes)?,
+            None => write_private(output, &bytes)?,
+        }
 
         let size = bytes.len();
         if as_json {
@@ -334,14 +342,15 @@ fn missing_json(missing: &[(&Source, String)]) -> Vec<Value> {
     missing.iter().map(|(source, why)| json!({ "node": source.node, "reason": why })).collect()
 }
 
-/// Opens a file that only its owner may read, even if it exists. A device or a pipe keeps its mode.
-fn create_private(path: &Path) -> std::io::Result<File> {
-    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    if file.metadata()?.is_file() {
-        // Not every file system has modes.
-        let _ = file.set_permissions(std::fs::Permissions::from_mode(0o600));
-    }
-    Ok(file)
+/// Writes a whole file that only its owner may read, or leaves the old one. A link, a device or a pipe stays what it is.
+fn write_private(path: &Path, bytes: &[u8]) -> Outcome<()> {
+    let written = if path.metadata().is_ok_and(|existing| !existing.is_file()) {
+        fs::write(path, bytes)
+    } else {
+        let target = path.canonicalize().unwrap_or_else(|_| path.into());
+        atomic_file::replace(&target, bytes, 0o600, Durability::Durable)
+    };
+    written.map_err(|error| Failure::refused(format!("{}: {error}", path.display())))
 }
 
 #[cfg(test)]

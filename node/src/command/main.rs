@@ -4,10 +4,10 @@
 //! A command's comment here is its one-line summary; its full description is in `help/`.
 
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::os::instance::Instance;
+use crate::os::instance::{self, Instance};
 use crate::os::manual;
 use crate::runtime::cluster_key::key_file::Existing;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
@@ -17,7 +17,10 @@ use super::attribution::Reason;
 use super::client::Client;
 use super::failure::{Failure, Outcome, USAGE, WELL};
 use super::force_quorum::{ForceQuorum, force_quorum};
-use super::rehearsal::command::{Rehearse, rehearse};
+use super::incident::Incidents;
+use super::rehearsal::command::{Rehearse, rehearse, rehearse_from};
+use super::remote::caller::{self, OnHangUp};
+use super::remote::{self, Call, Destination};
 use super::{
     apply, check, demo, drain, drain_mark, drill, examples, help, import_command, incident, init, key,
     move_address, pause, plan, quorum, reload, replay, status, table, unpin, watch, why,
@@ -27,6 +30,10 @@ use super::{
 ///
 /// Specify a node by its name, its IP address, or its number. Take the number from `standin status`: numbers start at 0,
 /// and after a change of `nodes` they may not follow the file's order. Times are UTC, as in the log.
+///
+/// With `--host`, a command runs on that node, through your ssh and its sudo. The output and the exit status are those
+/// on the node. A file that you name is on your own machine, and the simulator runs there too. Add the same `--host` to a
+/// command that the output suggests. A command that changes something refuses a virtual IP as its destination.
 ///
 /// `standin COMMAND -h` lists a command's flags, and `standin COMMAND --help` describes the command in full.
 #[derive(Debug, Parser)]
@@ -44,17 +51,28 @@ use super::{
   standin apply
   # Inspect the running cluster
   standin status
+  # The same from a machine that is not a node
+  standin --host admin@web1 status
 
 Exit status:
   0   success; the cluster is healthy, though it may be at risk
   1   the cluster is degraded, or the operation failed
   64  invalid command line
   69  no daemon answers on this host, or permission was denied
-  78  the configuration is invalid, or this host is not ready for it"
+  78  the configuration is invalid, or this host is not ready for it
+  255 with --host: ssh or sudo failed, or the connection was lost"
 )]
 struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+
+    /// Run the command on this node, through ssh and sudo: `web1`, `admin@web1` or `ssh://web1:2222`
+    #[arg(long, value_name = "DESTINATION", global = true, value_parser = Destination::parse)]
+    host: Option<Destination>,
+
+    /// Run the command for the `standin --host` that has logged in here
+    #[arg(long, hide = true)]
+    remote: bool,
 
     /// The daemon's socket [default: $CTDB_SOCKET, else /run/standin/control.socket, else
     /// /run/standin/ctdbd.socket, else /var/run/ctdb/ctdbd.socket]
@@ -152,7 +170,7 @@ enum Command {
     Rehearse(Rehearse),
     /// List the incidents that the flight recorder has recorded, or save one as a file
     #[command(subcommand, after_help = examples::INCIDENT)]
-    Incident(incident::Incidents),
+    Incident(Incidents),
     /// Run a recorded incident again, compare each decision with the recorded one, and tell what happened
     #[command(after_help = examples::REPLAY)]
     Replay(replay::Replay),
@@ -267,7 +285,10 @@ pub fn main() -> ExitCode {
             }
         };
     arguments.instance.iter().for_each(Instance::select);
-    match run(&arguments) {
+    instance::suggest_host(arguments.host.as_ref().map(Destination::as_str));
+
+    let outcome = if arguments.remote { run_for_caller(&arguments) } else { run(&arguments) };
+    match outcome {
         Ok(status) => ExitCode::from(status),
         Err(Failure { status, what }) => {
             table::error(&what);
@@ -291,18 +312,105 @@ const fn only_prints(command: &Command) -> bool {
     )
 }
 
+/// Whether a command changes the cluster, after which an address may move.
+const fn changes_cluster(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Reload { .. }
+            | Command::ForceQuorum(_)
+            | Command::Drain { .. }
+            | Command::Undrain { .. }
+            | Command::Pause { .. }
+            | Command::Resume
+            | Command::Move { .. }
+            | Command::Unpin(_)
+    )
+}
+
+/// Runs the command on this node for a `standin --host`.
+fn run_for_caller(arguments: &Arguments) -> Outcome {
+    let is_change = arguments.command.as_ref().is_some_and(changes_cluster);
+    let on_hang_up = if is_change { OnHangUp::Finish } else { OnHangUp::Exit };
+
+    caller::serve(on_hang_up, |caller| {
+        // Without a daemon, this host has no virtual IP.
+        if is_change && let Ok(mut client) = Client::open(arguments.socket.as_deref()) {
+            caller.refuse_virtual_ip(client.status()?.addresses.iter().map(|entry| entry.address))?;
+        }
+        run(arguments)
+    })
+}
+
+/// Has a node run the command. Returns none for a command that runs on this machine, and logs in by itself.
+fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> {
+    let call = |file: Option<&Path>| Call::start(host, &remote::own_arguments(), file)?.finish();
+
+    Some(match command {
+        Command::Apply(_) | Command::Drill(_) | Command::Replay(_) => return None,
+        Command::Rehearse(args) => rehearse_from(host, args, json),
+        Command::Incident(Incidents::Save { output, .. }) => incident::save_from(host, output),
+        Command::Check(check::Check { file: Some(file), .. }) | Command::Plan { file: Some(file), .. } => {
+            call(Some(file))
+        }
+        // Without a terminal, the `watch` of release 0.8.0 would outlive its login.
+        Command::Watch if !remote::has_terminal() => call(None),
+        Command::Status { nagios: true, .. } => {
+            remote::forward(host).or_else(|failure| Ok(status::nagios(Err(failure))))
+        }
+        Command::Status { .. }
+        | Command::Addresses
+        | Command::Watch
+        | Command::Why(_)
+        | Command::Check(_)
+        | Command::Plan { .. }
+        | Command::Incident(Incidents::List)
+        | Command::Reload { .. }
+        | Command::ForceQuorum(_)
+        | Command::Drain { .. }
+        | Command::Undrain { .. }
+        | Command::Pause { .. }
+        | Command::Resume
+        | Command::Move { .. }
+        | Command::Unpin(_) => remote::forward(host),
+        Command::Key { .. } => Err(Failure::usage(format!(
+            "--host: this command asks no daemon. {} replaces the cluster's key",
+            instance::command("apply --rotate-key")
+        ))),
+        Command::Demo(_)
+        | Command::Init(_)
+        | Command::Import { .. }
+        | Command::ApplyHost
+        | Command::DrillHost
+        | Command::KeepDrain
+        | Command::StopEndsQuorum => {
+            Err(Failure::usage("--host: this command works only on the machine where it is typed"))
+        }
+    })
+}
+
 fn run(arguments: &Arguments) -> Outcome {
     let json = arguments.json;
+    let host = arguments.host.as_ref();
     let client = || Client::open(arguments.socket.as_deref());
     let snapshot = || client()?.status();
     let is_stopped = || arguments.socket.is_none() && drain_mark::awaits_daemon() && client().is_err();
     if let Some(folder) = &arguments.write_manual {
         manual::write(command(), folder).map_err(Failure::refused)?;
     }
-    let Some(command) = &arguments.command else { return Ok(WELL) };
+    let Some(command) = &arguments.command else {
+        return if host.is_some() {
+            Err(Failure::usage("--host: expected a command, such as `status`"))
+        } else {
+            Ok(WELL)
+        };
+    };
     if only_prints(command) {
         table::end_with_output();
     }
+    if let Some(outcome) = host.and_then(|host| run_on(host, command, json)) {
+        return outcome;
+    }
+
     match command {
         Command::Init(args) => init::init(args, arguments.socket.as_deref(), json),
         Command::Apply(args) => apply::apply(args, json || arguments.socket.is_some()),
@@ -333,7 +441,7 @@ fn run(arguments: &Arguments) -> Outcome {
         Command::Plan { file, run_checks } => plan::plan(&snapshot()?, file.as_deref(), *run_checks, json),
         Command::Rehearse(args) => rehearse(args, arguments.socket.as_deref(), json),
         Command::Incident(what) => incident::incident(what, arguments.socket.as_deref(), json),
-        Command::Replay(args) => replay::replay(args, arguments.socket.as_deref(), json),
+        Command::Replay(args) => replay::replay(args, host, arguments.socket.as_deref(), json),
         Command::Reload { force } => reload::reload(&mut client()?, *force, json),
         Command::Drain { node: None, seconds, reason, .. } if is_stopped() => {
             drain_mark::store(*seconds, reason.attribution(), json)

@@ -37,6 +37,7 @@ mod quorum;
 mod read_timeout;
 pub mod rehearsal;
 mod reload;
+mod remote;
 mod replay;
 mod services;
 mod status;

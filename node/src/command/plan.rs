@@ -11,6 +11,7 @@ use standin_cluster::{
 
 use super::failure::{Failure, Outcome, WELL};
 use super::preflight::{self, health, other_holders};
+use super::remote::caller;
 use super::{nodes, services, table};
 use crate::config::host::Host;
 use crate::config::{self, sources};
@@ -43,7 +44,11 @@ pub(super) fn planned_holders(config: &Config, status: &Status) -> Holders {
 /// Compares the file with the running cluster. Nothing is changed.
 pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_json: bool) -> Outcome {
     let path = path.or(status.config_file.as_deref().map(Path::new)).unwrap_or(instance::config_file());
-    let file = config::read(path).map_err(Failure::config)?;
+    let (read, ignored_files) = match caller::draft() {
+        Some(draft) => (draft.parse(), draft.ignored.clone()),
+        None => (config::read_with_sources(path), sources::ignored_file_warnings(path)),
+    };
+    let (file, _) = read.map_err(Failure::config)?;
     let config = file.to_config();
     let name_now = |node: &IpAddr| status.nodes.iter().find(|one| one.address == *node)?.host_name;
     let name_of = |node: &IpAddr| file.names.get(node).copied().or_else(|| name_now(node));
@@ -65,7 +70,7 @@ pub(crate) fn plan(status: &Status, path: Option<&Path>, run_commands: bool, as_
     warnings.extend(unsafe_files);
     let gateways = other_holders::refusals(&preflight::occupied_new_addresses(&file, status, false));
     warnings.extend(gateways.iter().map(|why| format!("for `apply` and `reload`, {why}")));
-    warnings.extend(sources::ignored_file_warnings(path));
+    warnings.extend(ignored_files);
     warnings.extend(checks.iter().flat_map(health::CheckResult::warnings));
     let mut with_results = status.clone();
     for check in &checks {

@@ -8,9 +8,11 @@ use std::path::{Path, PathBuf};
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
-use super::failure::{Failure, Outcome};
+use super::failure::{Failure, Outcome, WELL};
 use super::incident;
 use super::rehearsal::command::simulator;
+use super::remote::{Call, Destination, caller};
+use crate::os::instance;
 use crate::os::syscalls::memory_file;
 
 /// What to replay, and what to show of it.
@@ -46,7 +48,26 @@ pub(crate) struct Replay {
     state: Vec<String>,
 }
 
-pub(crate) fn replay(args: &Replay, socket: Option<&Path>, as_json: bool) -> Outcome {
+/// With `host`, that node collects the incidents. The simulator and all files are on this machine.
+pub(crate) fn replay(
+    args: &Replay,
+    host: Option<&Destination>,
+    socket: Option<&Path>,
+    as_json: bool,
+) -> Outcome {
+    if let Some(caller) = caller::get() {
+        for id in &args.files {
+            caller.deliver(&incident::collect(&id.to_string_lossy(), socket)?)?;
+        }
+        return Ok(WELL);
+    }
+
+    let ids: Vec<_> = args.files.iter().filter_map(|file| incident_id(file)).collect();
+    let call = match host {
+        Some(host) if !ids.is_empty() => Some(Call::start(host, &node_arguments(&ids, socket), None)?),
+        _ => None,
+    };
+
     let mut words = options(args, as_json);
     let mut paths = Vec::new();
     // These stay open until the simulator has ended.
@@ -56,11 +77,18 @@ pub(crate) fn replay(args: &Replay, socket: Option<&Path>, as_json: bool) -> Out
             paths.push(file.clone());
             continue;
         };
-        let recording = inheritable_file(&incident::collect(id, socket)?).map_err(|error| {
+        let bytes = match &call {
+            Some(call) => call.delivery()?,
+            None => incident::collect(id, socket)?,
+        };
+        let recording = inheritable_file(&bytes).map_err(|error| {
             Failure::refused(format!("cannot hand incident {id} to the simulator: {error}"))
         })?;
         paths.push(format!("/proc/self/fd/{}", recording.as_raw_fd()).into());
         collected.push(recording);
+    }
+    if let Some(call) = call {
+        call.finish()?;
     }
 
     if !collected.is_empty() {
@@ -71,6 +99,19 @@ pub(crate) fn replay(args: &Replay, socket: Option<&Path>, as_json: bool) -> Out
     words.push("--".into());
     words.extend(paths.into_iter().map(OsString::from));
     simulator(&words, None)
+}
+
+/// The command line with which a node delivers these incidents.
+fn node_arguments(ids: &[&str], socket: Option<&Path>) -> Vec<OsString> {
+    let mut words = vec![OsString::from("replay")];
+    words.extend(ids.iter().map(OsString::from));
+    if let Some(name) = instance::name() {
+        words.extend(["--instance".into(), name.into()]);
+    }
+    if let Some(socket) = socket {
+        words.push(OsString::from_iter(["--socket=".as_ref(), socket.as_os_str()]));
+    }
+    words
 }
 
 /// The argument as an incident's ID, if it has that form and no file has that name.

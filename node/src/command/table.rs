@@ -1,7 +1,7 @@
 //! What is printed: columns for people, objects for programs.
 
 use std::fmt::Display;
-use std::io::{self, BufWriter, Write as _};
+use std::io::{self, BufWriter, Write};
 use std::iter::once;
 use std::process::exit;
 use std::sync::OnceLock;
@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::Serialize;
 
 use super::failure::{OUT, WELL};
+use super::remote::caller::{self, Channel};
 use super::terminal::{self, Colour};
 use super::wrap::{self, Break};
 pub(super) use crate::report::times::{moment, timestamp_of};
@@ -91,11 +92,9 @@ pub(super) fn print_large_json(object: &impl Serialize) {
         version: u32,
     }
 
-    write_with(|| {
-        let mut out = BufWriter::new(io::stdout().lock());
-        serde_json::to_writer(&mut out, &Versioned { object, version: JSON_VERSION })?;
-        writeln!(out)?;
-        out.flush()
+    write_with(|out| {
+        serde_json::to_writer(&mut *out, &Versioned { object, version: JSON_VERSION })?;
+        writeln!(out)
     });
 }
 
@@ -146,13 +145,13 @@ pub(super) fn error(text: &str) {
 /// Text for standard error. A terminal gets wrapped lines, apart from indented ones.
 pub(super) fn aside(text: &str) {
     let fitted = |line: &str| if is_verbatim(line) { line.to_owned() } else { wrap::for_stderr(line) };
-    let _ = writeln!(io::stderr(), "{}", Vec::from_iter(text.split('\n').map(fitted)).join("\n"));
+    let _ = writeln!(stderr(), "{}", Vec::from_iter(text.split('\n').map(fitted)).join("\n"));
 }
 
 /// The same for text whose indented lines are sentences too.
 pub(super) fn indented_aside(text: &str) {
     for line in text.lines() {
-        let _ = writeln!(io::stderr(), "{}", wrap::for_stderr(line));
+        let _ = writeln!(stderr(), "{}", wrap::for_stderr(line));
     }
 }
 
@@ -161,21 +160,42 @@ pub(crate) fn say(line: impl Display) {
     write_lines(&[line.to_string()]);
 }
 
-fn write_lines(lines: &[String]) {
-    write_with(|| lines.iter().try_for_each(|line| writeln!(io::stdout(), "{line}")));
+/// Passes on what a node has written to its standard output.
+pub(super) fn relay_output(bytes: &[u8]) {
+    write_with(|out| out.write_all(bytes));
 }
 
-fn write_with(write: impl FnOnce() -> io::Result<()>) {
+/// The same for standard error.
+pub(super) fn relay_errors(bytes: &[u8]) {
+    let _ = stderr().write_all(bytes);
+}
+
+fn write_lines(lines: &[String]) {
+    write_with(|out| lines.iter().try_for_each(|line| writeln!(out, "{line}")));
+}
+
+fn write_with(write: impl FnOnce(&mut BufWriter<Box<dyn Write>>) -> io::Result<()>) {
     if has_lost_output() {
         return;
     }
-    let Err(error) = write() else { return };
+    let mut out = BufWriter::new(stdout());
+    let Err(error) = write(&mut out).and_then(|()| out.flush()) else { return };
     let has_no_reader = error.kind() == io::ErrorKind::BrokenPipe;
     if !has_no_reader {
-        let _ = writeln!(io::stderr(), "standin: cannot write to standard output: {error}");
+        let _ = writeln!(stderr(), "standin: cannot write to standard output: {error}");
     }
     if ONLY_PRINTS.load(Ordering::Relaxed) {
         exit(if has_no_reader { WELL } else { OUT }.into());
     }
     let _ = WRITE_ERROR.set(error);
+}
+
+/// The standard output of this process, or of its remote caller.
+fn stdout() -> Box<dyn Write> {
+    if caller::get().is_some() { Box::new(Channel::Stdout) } else { Box::new(io::stdout().lock()) }
+}
+
+/// The same for standard error.
+fn stderr() -> Box<dyn Write> {
+    if caller::get().is_some() { Box::new(Channel::Stderr) } else { Box::new(io::stderr()) }
 }

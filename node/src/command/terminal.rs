@@ -1,10 +1,14 @@
-//! The terminal that standard output goes to, if any: its width, its colours, and questions.
+//! The terminal that standard output goes to, if any: its width, its colours, and questions. For a
+//! [remote caller](caller), it is that one's terminal.
 
 use std::env;
 use std::io::{self, IsTerminal, Write as _};
 use std::os::fd::AsFd;
 
+use serde::{Deserialize, Serialize};
+
 use super::failure::{Failure, Outcome};
+use super::remote::caller;
 use crate::report::Tone;
 
 /// Text is not wrapped more narrowly or more widely than this.
@@ -30,30 +34,60 @@ impl From<Tone> for Colour {
     }
 }
 
+/// What the output is fitted to.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Screen {
+    /// The columns of standard output; none for a pipe or a file.
+    columns: Option<usize>,
+    /// The same for standard error.
+    error_columns: Option<usize>,
+    has_colours: bool,
+}
+
+impl Screen {
+    pub(super) fn current() -> Self {
+        if let Some(caller) = caller::get() {
+            return caller.screen;
+        }
+
+        let columns = columns_of(io::stdout());
+        let is_refused = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
+        let is_dumb = env::var_os("TERM").is_some_and(|name| name == "dumb");
+        Self {
+            columns,
+            error_columns: columns_of(io::stderr()),
+            has_colours: columns.is_some() && !is_refused && !is_dumb,
+        }
+    }
+}
+
 pub(super) fn is_terminal() -> bool {
-    io::stdout().is_terminal()
+    Screen::current().columns.is_some()
 }
 
 /// The columns to fill; none for a pipe or a file.
 pub(super) fn width() -> Option<usize> {
-    width_of(io::stdout())
+    Screen::current().columns.map(usable_width)
 }
 
 /// The same for standard error.
 pub(super) fn error_width() -> Option<usize> {
-    width_of(io::stderr())
+    Screen::current().error_columns.map(usable_width)
 }
 
-fn width_of(stream: impl AsFd + IsTerminal) -> Option<usize> {
+fn usable_width(columns: usize) -> usize {
+    columns.clamp(WIDTH_MIN, WIDTH_MAX)
+}
+
+fn columns_of(stream: impl AsFd + IsTerminal) -> Option<usize> {
     let measured = || terminal_size::terminal_size_of(&stream).map(|(width, _)| usize::from(width.0));
     let declared = || env::var("COLUMNS").ok()?.parse().ok();
-    stream.is_terminal().then(|| measured().or_else(declared).unwrap_or(80).clamp(WIDTH_MIN, WIDTH_MAX))
+    stream.is_terminal().then(|| measured().or_else(declared).unwrap_or(80))
 }
 
 /// Text in a bold colour, unless that is unwanted (`NO_COLOR`) or cannot be shown.
 pub(super) fn paint(text: &str, colour: Colour) -> String {
-    let is_refused = env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-    if is_terminal() && !is_refused && env::var_os("TERM").is_none_or(|name| name != "dumb") {
+    if Screen::current().has_colours {
         format!("\x1b[1;{}m{text}\x1b[0m", colour as u8)
     } else {
         text.to_owned()
@@ -62,6 +96,9 @@ pub(super) fn paint(text: &str, colour: Colour) -> String {
 
 /// Fails with a message that begins with `refused`, unless the user answers yes.
 pub(super) fn confirm(question: &str, refused: &str) -> Outcome<()> {
+    if let Some(caller) = caller::get() {
+        return caller.confirm(question, refused);
+    }
     if !io::stdin().is_terminal() {
         return Err(Failure::refused(format!(
             "{refused}: there is no terminal to ask on; confirm with `--yes`"

@@ -5,7 +5,7 @@
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
 use standin_cluster::{Audience, Reader, Suggested};
 
@@ -21,6 +21,8 @@ const INSTANCES: &str = "/etc/standin/instances";
 const NAME_BYTES_MAX: usize = 32;
 
 static SELECTED: OnceLock<Instance> = OnceLock::new();
+/// The `--host` of the commands that this process suggests.
+static SUGGESTED_HOST: Mutex<Option<String>> = Mutex::new(None);
 
 /// A named instance.
 #[derive(Clone, Debug)]
@@ -79,9 +81,19 @@ pub(crate) fn operator() -> Reader<'static> {
     reader(Audience::Operator)
 }
 
-/// Suggests `standin ARGUMENTS` for the selected instance on this host.
+/// Suggests `standin ARGUMENTS` for the selected instance on this host, or on that of [`suggest_host`].
 pub(crate) fn command(arguments: impl Display) -> Suggested<'static> {
-    operator().command(arguments)
+    match SUGGESTED_HOST.lock().ok().and_then(|host| host.clone()) {
+        Some(host) => operator().command(format_args!("--host {host} {arguments}")),
+        None => operator().command(arguments),
+    }
+}
+
+/// From now on, a suggested [`command`] has this `--host`.
+pub(crate) fn suggest_host(destination: Option<&str>) {
+    if let Ok(mut host) = SUGGESTED_HOST.lock() {
+        *host = destination.map(String::from);
+    }
 }
 
 /// The name of its systemd service, without `.service`.

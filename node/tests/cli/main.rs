@@ -13,6 +13,7 @@ mod help;
 mod import;
 mod promtool;
 mod rehearse;
+mod remote;
 mod surface;
 mod why;
 mod witness;

@@ -11,6 +11,7 @@ use standin_cluster::summarise;
 
 use super::failure::{CONFIG, Outcome, WELL};
 use super::preflight::{self, FenceHere, Findings, Kind, Scope};
+use super::remote::caller;
 use super::table;
 use crate::checks::{next_start, unsafe_files};
 use crate::os::instance;
@@ -19,7 +20,7 @@ use crate::os::instance;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Check {
     /// The file [default: /etc/standin/standin.toml]
-    file: Option<PathBuf>,
+    pub(super) file: Option<PathBuf>,
     /// Validate only the file, for example on a machine that is not a node
     #[arg(long)]
     no_host: bool,
@@ -54,7 +55,10 @@ pub(crate) fn check(arguments: &Check, socket: Option<&Path>, as_json: bool) -> 
     } else {
         Scope::Host { socket, run_commands: run_checks, also_run: &[], expected, installed: &[] }
     };
-    let mut findings = preflight::run(path, scope);
+    let mut findings = match caller::draft() {
+        Some(draft) => preflight::run_on_draft(draft, path, scope),
+        None => preflight::run(path, scope),
+    };
     if restart && !unsafe_files::is_first_start() {
         for finding in &findings.unsafe_files {
             table::error(&finding.to_string());

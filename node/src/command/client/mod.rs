@@ -193,7 +193,10 @@ fn not_running() -> String {
 fn how_to_start() -> String {
     if instance::name().is_none() && config::sources::is_unconfigured(instance::config_file()) {
         let file = instance::config_file().display();
-        return format!("\nNext step: run {} to set up {file}.", instance::command("init"));
+        return format!(
+            "\nNext step: run {} to set up {file}.\n  To reach a node from another machine, add `--host DESTINATION`.",
+            instance::command("init")
+        );
     }
     let unit = instance::unit();
     format!(

@@ -46,6 +46,7 @@ use self::finding::{AddFindings as _, Fault};
 use self::health::CheckResult;
 use self::other_holders::{Occupied, OtherHolders};
 use super::client::Client;
+use super::remote::Draft;
 
 /// What was found.
 #[derive(Debug, Default)]
@@ -141,19 +142,26 @@ pub(crate) enum Kind {
 
 /// Examines the configuration at `path`. Blocks for some seconds.
 pub(crate) fn run(path: &Path, scope: Scope<'_>) -> Findings {
-    examine(Location { stored: path, shown: path }, config::read_with_sources(path), scope)
+    examine(Location { stored: Some(path), shown: path }, config::read_with_sources(path), scope)
 }
 
 /// The same for a copy of a configuration. The findings name the files beside `original`.
 pub(crate) fn run_on_copy(copy: &Path, original: &Path, scope: Scope<'_>) -> Findings {
-    examine(Location { stored: copy, shown: original }, read_copy(copy, original), scope)
+    examine(Location { stored: Some(copy), shown: original }, read_copy(copy, original), scope)
+}
+
+/// The same for the configuration at `path` on another machine.
+pub(crate) fn run_on_draft(draft: &Draft, path: &Path, scope: Scope<'_>) -> Findings {
+    let mut findings = examine(Location { stored: None, shown: path }, draft.parse(), scope);
+    findings.warnings.add_all(draft.ignored.clone());
+    findings
 }
 
 /// The main file of the configuration that is examined.
 #[derive(Clone, Copy)]
 struct Location<'a> {
-    /// Where it is.
-    stored: &'a Path,
+    /// Where it is, if it is on this host.
+    stored: Option<&'a Path>,
     /// What the findings call it.
     shown: &'a Path,
 }
@@ -188,7 +196,7 @@ fn examine(
         }
         (Err(why), _) => Findings { wrong: why.lines().map(Finding::from).collect(), ..Findings::default() },
     };
-    findings.warnings.add_all(sources::ignored_file_warnings(location.stored));
+    findings.warnings.add_all(location.stored.map_or_default(sources::ignored_file_warnings));
     findings
 }
 
@@ -245,8 +253,8 @@ fn on_this_host(
         findings.wrong.add(Finding { place: Some(path.display().to_string()), ..why.into() });
         return findings;
     }
-    findings.unsafe_files.add_all(unsafe_files::refusals(stored, file, running));
-    findings.advice.extend(unsafe_files::draft_advice(stored, running));
+    findings.unsafe_files.add_all(unsafe_files::refusals(stored.unwrap_or(path), file, running));
+    findings.advice.extend(stored.and_then(|stored| unsafe_files::draft_advice(stored, running)));
     findings.node_name = file.names.get(&own).copied();
     let located = |finding: &_| Finding::in_file(file, path, finding);
     findings.wrong.add_all(role.complaints(&host).iter().map(located));

@@ -12,16 +12,19 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::libc;
+use serde::{Deserialize, Serialize};
 use standin_cluster::{NodeStatus, Status};
 use standin_core::text::parse_duration;
 
 use super::unit_checks::Declared;
 use super::{Rehearsal, Surroundings};
 use crate::command::client::Client;
-use crate::command::failure::{Failure, OUT, Outcome};
+use crate::command::failure::{Failure, OUT, Outcome, WELL};
 use crate::command::nodes;
+use crate::command::remote::{self, Call, Destination, caller};
 use crate::config;
 use crate::config::ctdb_paths::Paths;
+use crate::config::file::reader::parse_for_rehearsal;
 use crate::config::words::joined;
 use crate::os::instance;
 use crate::state_files::last_reload::IN_FORCE;
@@ -87,8 +90,40 @@ fn claim_latency(text: &str) -> Result<Duration, String> {
 /// When the first minute is over, in which everything starts.
 const AT: u64 = 60;
 
+/// What the simulator is told about a cluster. With `--host`, a node sends it as JSON.
+#[derive(Serialize, Deserialize)]
+struct Scenario {
+    text: String,
+    /// How long the slowest check needs to notice a stopped service, unless the scenario simulates the checks.
+    service_noticed_after: Option<Duration>,
+}
+
 /// Writes the scenario and has the simulator play it.
 pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) -> Outcome {
+    let scenario = scenario(args, socket)?;
+    let Some(caller) = caller::get() else { return simulate(&scenario, args, as_json) };
+
+    caller.deliver(&serde_json::to_vec(&scenario).expect("it has no map"))?;
+    Ok(WELL)
+}
+
+/// Has a node write the scenario, and the simulator on this machine play it.
+pub(crate) fn rehearse_from(host: &Destination, args: &Rehearse, as_json: bool) -> Outcome {
+    if args.base.is_some() {
+        return Err(Failure::usage(
+            "--base cannot be used with --host (expected `--live` for the node's own CTDB configuration)",
+        ));
+    }
+
+    let call = Call::start(host, &remote::own_arguments(), args.file.as_deref())?;
+    let scenario =
+        serde_json::from_slice(&call.delivery()?).map_err(|_| remote::LoginError::OtherRelease.at(host))?;
+    call.finish()?;
+
+    simulate(&scenario, args, as_json)
+}
+
+fn scenario(args: &Rehearse, socket: Option<&Path>) -> Outcome<Scenario> {
     if let Some(check) = args.dependent_check.iter().find(|check| args.independent_check.contains(check)) {
         return Err(Failure::usage(format!(
             "--dependent-check and --independent-check both name {check}; expected only one of them"
@@ -111,7 +146,11 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         checks: Declared { independent: &args.independent_check, dependent: &args.dependent_check },
     };
     let of_file = |path: &Path| {
-        config::read_for_rehearsal(path).map(|file| titled(path, Rehearsal::with(&file, surroundings)))
+        let file = match caller::draft() {
+            Some(draft) => parse_for_rehearsal(&draft.sources()?),
+            None => config::read_for_rehearsal(path),
+        };
+        file.map(|file| titled(path, Rehearsal::with(&file, surroundings)))
     };
     let of_directory = |path: &Path| Rehearsal::of_folder(path, quorum).map(|cluster| titled(path, cluster));
     let cluster = match (&args.base, &args.file, &daemon) {
@@ -132,26 +171,12 @@ pub(crate) fn rehearse(args: &Rehearse, socket: Option<&Path>, as_json: bool) ->
         as_it_is(&mut cluster, now);
     }
     let asked = question(args, &cluster)?;
-    let mut options: Vec<OsString> = Vec::new();
-    let mut option = |name: &str, value: OsString| options.extend([name.into(), value]);
     let slowest = cluster.checks.iter().map(|(_, noticed)| *noticed).max();
-    if let Some(slowest) = slowest.filter(|_| !cluster.simulates_checks) {
-        option("--service-noticed-after", format!("{}ms", slowest.as_millis()).into());
-    }
-    if let Some(most) = &args.at_most {
-        option("--at-most", most.into());
-    }
-    if let Some(folder) = &args.html {
-        option("--html", folder.into());
-    }
-    if args.deep {
-        options.push("--deep".into());
-    }
-    if as_json {
-        options.push("--json".into());
-    }
     let assumed: String = cluster.assumed.iter().map(|assumed| format!("# Assumed: {assumed}.\n")).collect();
-    simulate(&format!("{}{assumed}{asked}", cluster.head), &options)
+    Ok(Scenario {
+        text: format!("{}{assumed}{asked}", cluster.head),
+        service_noticed_after: if cluster.simulates_checks { None } else { slowest },
+    })
 }
 
 /// What is out of order now is so before anything else breaks.
@@ -249,8 +274,25 @@ fn detection_time(cluster: &Rehearsal, check: &str) -> Outcome<Duration> {
 }
 
 /// Hands a scenario to the simulator, which prints what came of it.
-fn simulate(scenario: &str, options: &[OsString]) -> Outcome {
-    simulator(&[&["rehearse", "-"].map(OsString::from)[..], options].concat(), Some(scenario))
+fn simulate(scenario: &Scenario, args: &Rehearse, as_json: bool) -> Outcome {
+    let mut words: Vec<OsString> = vec!["rehearse".into(), "-".into()];
+    if let Some(time) = scenario.service_noticed_after {
+        words.extend(["--service-noticed-after".into(), format!("{}ms", time.as_millis()).into()]);
+    }
+    if let Some(most) = &args.at_most {
+        words.extend(["--at-most".into(), most.into()]);
+    }
+    if let Some(directory) = &args.html {
+        words.extend(["--html".into(), directory.into()]);
+    }
+    if args.deep {
+        words.push("--deep".into());
+    }
+    if as_json {
+        words.push("--json".into());
+    }
+
+    simulator(&words, Some(&scenario.text))
 }
 
 const NO_SIMULATOR: &str = "\

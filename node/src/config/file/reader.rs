@@ -32,7 +32,12 @@ pub(crate) fn read_with_sources(file: &Path) -> Result<(ClusterFile, Sources), S
 
 /// [`read`] for a simulation, which needs no `key-file`.
 pub(crate) fn read_for_rehearsal(file: &Path) -> Result<ClusterFile, String> {
-    Ok(parse_sources_with(&Sources::read(file)?, KeyLine::Optional)?)
+    parse_for_rehearsal(&Sources::read(file)?)
+}
+
+/// The same for files that have been read.
+pub(crate) fn parse_for_rehearsal(sources: &Sources) -> Result<ClusterFile, String> {
+    Ok(parse_sources_with(sources, KeyLine::Optional)?)
 }
 
 /// Whether a configuration must have `key-file`.

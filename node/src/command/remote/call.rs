@@ -1,0 +1,169 @@
+//! The operator's end of an ordinary command with `--host`: it prints for the node, and asks the node's questions.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
+use std::path::Path;
+use std::process::Stdio;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use standin_recording::file::SIZE_MAX;
+
+use super::login::SSH_FAILED;
+use super::protocol::{CONFIRMED, Channel, Event, FLAG, GREETING, Opening};
+use super::ssh::{self, Streams};
+use super::{Destination, Draft, Login, LoginError, Program, own_arguments};
+use crate::command::failure::{Failure, Outcome};
+use crate::command::terminal::{self, Screen};
+use crate::command::{table, wrap};
+use crate::os::privileges;
+
+/// Runs this process's command on a node, and returns its exit status.
+pub(crate) fn forward(destination: &Destination) -> Outcome {
+    let arguments = own_arguments();
+    let mut password = None;
+    match Call::open(destination, &arguments, None, &mut password) {
+        Ok(call) => call.finish(),
+        Err(LoginError::UnknownCommand) if has_terminal() => {
+            run_plainly(destination, &arguments, Streams::Terminal)
+        }
+        Err(LoginError::UnknownCommand) if password.is_none() => {
+            run_plainly(destination, &arguments, Streams::Separate)
+        }
+        Err(error) => Err(error.at(destination)),
+    }
+}
+
+/// Whether all standard streams are a terminal.
+pub(crate) fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()
+}
+
+/// For release 0.8.0, which has no [`FLAG`]. sudo has just run its `standin`, so the exit status is not sudo's.
+fn run_plainly(destination: &Destination, arguments: &[OsString], streams: Streams) -> Outcome {
+    let mut command = ssh::remote(destination, arguments, streams);
+    if streams != Streams::Terminal {
+        command.stdin(Stdio::null());
+    }
+
+    let ended =
+        command.status().map_err(|error| LoginError::not_started(&command, &error).at(destination))?;
+    let status = ended.code().filter(|status| *status != SSH_FAILED);
+    status.and_then(|status| u8::try_from(status).ok()).ok_or_else(|| lost_connection(destination))
+}
+
+/// A command that is running on a node.
+pub(crate) struct Call<'a> {
+    destination: &'a Destination,
+    login: Login,
+}
+
+/// What a [`Call`] leaves to its user.
+enum Progress {
+    Delivered(Vec<u8>),
+    Ended(u8),
+}
+
+impl<'a> Call<'a> {
+    /// Starts the node's `standin` with these arguments. `file` is the configuration on this machine that they name.
+    pub(crate) fn start(
+        destination: &'a Destination,
+        arguments: &[OsString],
+        file: Option<&Path>,
+    ) -> Outcome<Self> {
+        Self::open(destination, arguments, file.map(Draft::read), &mut None)
+            .map_err(|error| error.at(destination))
+    }
+
+    fn open(
+        destination: &'a Destination,
+        arguments: &[OsString],
+        draft: Option<Draft>,
+        password: &mut Option<String>,
+    ) -> Result<Self, LoginError> {
+        privileges::forbid_core_dumps();
+        let arguments = [&[FLAG.into()], arguments].concat();
+        let program = Program {
+            arguments: &arguments,
+            greeting: GREETING,
+            shares_password: false,
+            survives_ctrl_c: false,
+        };
+        let login = Login::open(Some(destination), &program, password)?;
+
+        let opening = Opening {
+            destination: destination.to_string(),
+            arrived_at: login.address(),
+            screen: Screen::current(),
+            draft,
+        };
+        login.send(&serde_json::to_string(&opening).expect("it has no map"));
+        login.keep_alive().map_err(LoginError::Other)?;
+        Ok(Self { destination, login })
+    }
+
+    /// Waits for the next data that the command [delivers](super::caller::Caller::deliver).
+    pub(crate) fn delivery(&self) -> Outcome<Vec<u8>> {
+        match self.follow()? {
+            Progress::Delivered(bytes) => Ok(bytes),
+            Progress::Ended(_) => Err(self.misunderstanding()),
+        }
+    }
+
+    /// Waits for the command's end, and returns its exit status.
+    pub(crate) fn finish(mut self) -> Outcome {
+        match self.follow()? {
+            Progress::Delivered(_) => Err(self.misunderstanding()),
+            Progress::Ended(status) => {
+                self.login.wait();
+                Ok(status)
+            }
+        }
+    }
+
+    /// There is no timeout, because `watch` may be silent for days. ssh notices a lost connection.
+    fn follow(&self) -> Outcome<Progress> {
+        let mut delivery = Vec::new();
+        for line in self.login.lines() {
+            if !line.starts_with('{') && !line.starts_with('"') {
+                // sudo or a crash has written to standard error.
+                table::aside(&wrap::printable(&line));
+                continue;
+            }
+
+            // Only the last line can be incomplete.
+            let Ok(event) = serde_json::from_str(&line) else { break };
+            match event {
+                Event::Bytes(channel, encoded) => {
+                    let bytes = STANDARD.decode(encoded).map_err(|_| self.misunderstanding())?;
+                    match channel {
+                        Channel::Stdout => table::relay_output(&bytes),
+                        Channel::Stderr => table::relay_errors(&bytes),
+                        Channel::Delivery if delivery.len() + bytes.len() <= SIZE_MAX => {
+                            delivery.extend(bytes);
+                        }
+                        Channel::Delivery => return Err(self.misunderstanding()),
+                    }
+                }
+                Event::Confirm { question, refused } => {
+                    terminal::confirm(&question, &refused)?;
+                    self.login.send(CONFIRMED);
+                }
+                Event::Delivered => return Ok(Progress::Delivered(delivery)),
+                Event::Ended(status) => return Ok(Progress::Ended(status)),
+                Event::Failed { status, what } => return Err(Failure { status, what }),
+            }
+        }
+        Err(lost_connection(self.destination))
+    }
+
+    fn misunderstanding(&self) -> Failure {
+        LoginError::OtherRelease.at(self.destination)
+    }
+}
+
+fn lost_connection(destination: &Destination) -> Failure {
+    Failure::no_login(format!(
+        "{destination}: the connection was lost before the command had ended, so its result is unknown"
+    ))
+}
