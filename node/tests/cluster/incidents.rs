@@ -503,9 +503,33 @@ fn assert_incident_is_listed_with_downtime_and_replays(bed: &Testbed, address: I
     assert_contains(&replayed, "moved from web1 to web2");
     assert_contains(&shell(bed, 2, &format!("cat {SHARED}/by-id.html")), &format!("standin replay {id}"));
 
+    assert_incident_reaches_a_workstation(bed, id);
+
     let of_file = bed.shell(2, &format!("cd /run && echo text >{id} && {STANDIN} replay {id}")).unwrap();
     assert_eq!(of_file.status, BAD_DATA, "a file of that name comes first: {of_file:?}");
     assert_contains(&standin(bed, 2, "replay 20200101T000000Z"), "there is no incident 20200101T000000Z");
+}
+
+/// With `--host`, an incident is saved and replayed. The login leads to another directory of the same host.
+fn assert_incident_reaches_a_workstation(bed: &Testbed, id: &str) {
+    let programs = Path::new(STANDIN).parent().unwrap().display();
+    let output = shell(
+        bed,
+        2,
+        &format!(
+            r#"set -e; mkdir {SHARED}/workstation; cd {SHARED}/workstation; PATH=$PWD:{programs}:$PATH
+            printf '%s\n' '#!/bin/sh' '[ "$1" = -G ] && exit' 'shift $(($# - 1)); cd ..; exec sh -c "$1"' >ssh
+            chmod +x ssh
+            standin --host web3 incident save {id} --output saved.rec
+            stat -c 'mode %a' saved.rec
+            standin --host web3 replay {id}"#
+        ),
+    );
+
+    assert_contains(&output, "to saved.rec");
+    assert_contains(&output, "mode 600");
+    assert_contains(&output, "moved from web1 to web2");
+    assert!(parts(&fs::read(bed.folder(2).join("log/workstation/saved.rec")).unwrap()).count() > 0);
 }
 
 /// The last move of an address according to web2, or null.
