@@ -115,7 +115,7 @@ impl ClusterFile {
     pub(crate) fn unresolved_paths(
         &self,
         directory: &Path,
-        exists: impl Fn(&str) -> bool,
+        mut exists: impl FnMut(&str) -> bool,
     ) -> BTreeSet<String> {
         let commands = self.all_commands();
         let texts =

@@ -413,7 +413,7 @@ fn run(arguments: &Arguments) -> Outcome {
 
     match command {
         Command::Init(args) => init::init(args, arguments.socket.as_deref(), json),
-        Command::Apply(args) => apply::apply(args, json || arguments.socket.is_some()),
+        Command::Apply(args) => apply::apply(args, host, json || arguments.socket.is_some()),
         Command::ApplyHost => apply::serve(),
         Command::Demo(args) => {
             demo::demo(args, json || arguments.socket.is_some() || arguments.instance.is_some())

@@ -22,7 +22,7 @@ pub use self::file::recorder_options::RecorderOptions;
 pub use self::file::timing::Profile;
 pub(crate) use self::file::timing::Tolerance;
 pub use self::file::{Address, Check, ClusterFile, Commands, IfDown, ListedUnit, Test, host};
-pub(crate) use self::file::{effective_port, sources};
+pub(crate) use self::file::{effective_port, routing_tables, sources};
 use crate::os::instance;
 
 /// Where `standin.toml` is, unless a command line says otherwise.

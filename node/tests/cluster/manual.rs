@@ -15,6 +15,7 @@
 //! `--nocapture` shows all that they have printed.
 
 mod apply;
+mod apply_remote;
 mod blackbox;
 mod closed_ports;
 mod clouds;

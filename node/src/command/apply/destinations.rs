@@ -1,15 +1,14 @@
 //! Where ssh logs in for each node: as a flag says, as it has worked before, or as ssh's own configuration suggests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 use std::{env, fs};
 
 use serde::de::DeserializeOwned;
 
 use super::protocol::HostState;
-use super::session::parse_destination;
+use crate::command::remote::Destination;
 use crate::runtime::jobs::files::read_json;
 
 /// A name that no entry is meant for.
@@ -28,6 +27,8 @@ pub(super) struct Remembered {
     cluster: String,
     /// Its key until it has been founded.
     unfounded: String,
+    /// Whether they are those of `--host`. A workstation may share its home directory with the nodes, but not their logins.
+    is_remote: bool,
 }
 
 fn file(name: &str) -> Option<PathBuf> {
@@ -41,14 +42,21 @@ fn read<T: DeserializeOwned + Default>(name: &str) -> T {
 }
 
 impl Remembered {
-    /// Those of this host's cluster.
+    /// Those of the local node's cluster.
     pub(super) fn of(local: &HostState) -> Self {
-        let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let unfounded = format!("{}:{}", host.trim(), local.config_file.display());
+        let is_remote = local.remote_name.is_some();
+        let prefix = if is_remote { "--host " } else { "" };
+        let host = local.host_name.as_deref().unwrap_or_default();
+        let unfounded = format!("{prefix}{host}:{}", local.config_file.display());
         Self {
-            cluster: local.founded().map_or_else(|| unfounded.clone(), |time| time.to_string()),
+            cluster: local.founded().map_or_else(|| unfounded.clone(), |time| format!("{prefix}{time}")),
             unfounded,
+            is_remote,
         }
+    }
+
+    fn shared(&self) -> Destinations {
+        if self.is_remote { Destinations::new() } else { read(SHARED_LOGINS) }
     }
 
     /// A node's destination, and whether it may have been stored for another cluster.
@@ -57,20 +65,27 @@ impl Remembered {
         let own =
             [&self.cluster, &self.unfounded].into_iter().find_map(|key| all.get(key)?.get(&node).cloned());
         let is_of_any_cluster = own.is_none();
-        let found = own.or_else(|| read::<Destinations>(SHARED_LOGINS).remove(&node));
-        Some((found.filter(|destination| parse_destination(destination).is_ok())?, is_of_any_cluster))
+        let found = own.or_else(|| self.shared().remove(&node));
+        Some((found.filter(|destination| Destination::parse(destination).is_ok())?, is_of_any_cluster))
     }
 
     /// Without a writable home, the flags are needed each time.
-    pub(super) fn store(&self, used: &Destinations) {
+    ///
+    /// The `defaults` have been reached without a flag or an entry. With `--host`, their logins depend on its user, which may be
+    /// another next time.
+    pub(super) fn store(&self, used: &Destinations, defaults: &BTreeSet<IpAddr>) {
         let before: BTreeMap<String, Destinations> = read(LOGINS);
         let mut all = before.clone();
         let mut own = all.remove(&self.unfounded).unwrap_or_default();
         own.extend(all.remove(&self.cluster).unwrap_or_default());
         own.extend(used.clone());
-        // A node's own address needs an entry only to override one of the shared list.
-        let shared: Destinations = read(SHARED_LOGINS);
-        own.retain(|node, destination| *destination != node.to_string() || shared.contains_key(node));
+        if self.is_remote {
+            own.retain(|node, _| !defaults.contains(node));
+        } else {
+            // A node's own address needs an entry only to override one of the shared list.
+            let shared = self.shared();
+            own.retain(|node, destination| *destination != node.to_string() || shared.contains_key(node));
+        }
         if !own.is_empty() {
             all.insert(self.cluster.clone(), own);
         }
@@ -86,7 +101,7 @@ impl Remembered {
 /// The hosts to try for a node. Its name comes first if ssh has an entry for that, and none for its address.
 pub(super) fn hosts(node: IpAddr, name: Option<&str>) -> Vec<String> {
     let address = node.to_string();
-    let Some(name) = name.filter(|name| parse_destination(name).is_ok()) else { return vec![address] };
+    let Some(name) = name.filter(|name| Destination::parse(name).is_ok()) else { return vec![address] };
     let defaults = settings(UNKNOWN_HOST);
     if settings(name) == defaults {
         vec![address]
@@ -97,19 +112,43 @@ pub(super) fn hosts(node: IpAddr, name: Option<&str>) -> Vec<String> {
     }
 }
 
-/// Whether ssh's configuration has a command of its own for a destination. ssh before 7.6 refuses the option that undoes it.
-pub(super) fn has_remote_command(destination: &str) -> bool {
-    settings(destination).iter().any(|line| line.starts_with("remotecommand "))
+/// The user that a destination names.
+pub(super) fn user_of(destination: &Destination) -> Option<&str> {
+    let (user, _) = destination.as_str().trim_prefix("ssh://").rsplit_once('@')?;
+    Some(user)
 }
 
-/// The lines of `ssh -G`, without those that merely repeat the destination.
-fn settings(destination: &str) -> Vec<String> {
-    let output = Command::new("ssh").args(["-G", "-T", "--", destination]).stdin(Stdio::null()).output();
-    let text = output.map(|output| String::from_utf8_lossy(&output.stdout).into_owned()).unwrap_or_default();
-    let repeats_it = |line: &&str| match line.split_once(' ') {
-        Some(("host" | "controlpath", _)) => true,
-        Some(("hostname", value)) => value.eq_ignore_ascii_case(destination),
-        _ => false,
-    };
-    text.lines().filter(|line| !repeats_it(line)).map(String::from).collect()
+fn settings(host: &str) -> Vec<String> {
+    Destination::parse(host).map(|destination| destination.ssh_settings()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_user_is_all_before_the_host() {
+        for (text, user) in [
+            ("web1", None),
+            ("ssh://web1:2222", None),
+            ("admin@fd00::1", Some("admin")),
+            ("ssh://admin@[fd00::1]:2222", Some("admin")),
+            ("ada@example.com@web1", Some("ada@example.com")),
+        ] {
+            assert_eq!(user_of(&Destination::parse(text).unwrap()), user, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_workstation_and_a_node_remember_their_logins_apart() {
+        let node = HostState {
+            host_name: Some("web1".into()),
+            config_file: "/etc/standin/standin.toml".into(),
+            ..HostState::default()
+        };
+        let from_workstation = HostState { remote_name: Some("web1".into()), ..node.clone() };
+
+        assert_eq!(Remembered::of(&node).cluster, "web1:/etc/standin/standin.toml");
+        assert_eq!(Remembered::of(&from_workstation).cluster, "--host web1:/etc/standin/standin.toml");
+    }
 }

@@ -19,16 +19,18 @@ use standin_leases::node_list_file;
 use super::disk::{self, Disk};
 use super::extras::{Access, Extras};
 use super::files::Files;
-use super::protocol::{GREETING, HostState, Reload, Request, SILENCE_MAX, Unfinished, label};
+use super::protocol::{GREETING, HostState, Reload, Request, Unfinished, label, release};
+use super::script_store::hash_file;
 use super::sealing::Recipient;
 use super::staging::{Staging, at};
 use super::{previous, trial};
 use crate::checks::unsafe_files::{self, Executables};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, OUT, Outcome, WELL};
+use crate::command::remote::SILENCE_MAX;
 use crate::command::services;
 use crate::config::host::Host;
-use crate::config::{self, effective_port};
+use crate::config::{self, effective_port, routing_tables};
 use crate::control::SOCKET;
 use crate::os::instance::{self, Instance};
 use crate::os::{lockfile, privileges};
@@ -71,9 +73,10 @@ pub(crate) fn serve() -> Outcome {
 fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -> Result<Value, String> {
     match (request, disk) {
         (Request::Open { addresses, instance, port, seals_keys, .. }, disk @ None) => {
-            require_address(&addresses)?;
+            let host = Host::read().map_err(|error| format!("cannot list its addresses: {error}"))?;
+            require_address(&host, &addresses)?;
             select_instance(instance.as_deref(), port)?;
-            let (opened, state) = open(recipient)?;
+            let (opened, state) = open(host, recipient)?;
             if state.keys.is_empty() && !seals_keys {
                 return Err("it needs the key, which your release would expose to sudo's log: finish the upgrade first, or copy \
                             the key file there with `scp -p`"
@@ -114,6 +117,8 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
             disk.scripts.record(&histories).map(|()| Value::Null)
         }
         (Request::ReadNodeList, Some(_)) => Ok(json!(committed_list()?)),
+        (Request::IsFile(path), Some(_)) => Ok(json!(Path::new(&path).is_file())),
+        (Request::HashScript(path), Some(_)) => Ok(json!(hash_file(Path::new(&path))?)),
         (Request::RestoreScripts, Some(disk)) => disk.scripts.restore().map(|()| Value::Null),
         (Request::Finish { has_changed_key, founders }, Some(_)) => {
             mark_founders(&founders)?;
@@ -154,8 +159,7 @@ fn finish(has_changed_key: bool) -> Result<(), String> {
     Ok(())
 }
 
-fn require_address(addresses: &[IpAddr]) -> Result<(), String> {
-    let host = Host::read().map_err(|error| format!("cannot list its addresses: {error}"))?;
+fn require_address(host: &Host, addresses: &[IpAddr]) -> Result<(), String> {
     match addresses.first() {
         Some(first) if !addresses.iter().any(|one| host.addresses.contains_key(one)) => {
             Err(format!("ssh leads to a host that does not have {first} (expected another `--ssh`)"))
@@ -206,7 +210,7 @@ fn await_status(
     }
 }
 
-fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
+fn open(host: Host, recipient: &Recipient) -> Result<(Disk, HostState), String> {
     let lock = disk::lock()?;
     let status = await_status(SETTLE_TIMEOUT, |now| now.is_none_or(|now| now.majority == Some(true)))?;
     let config_file = status.as_ref().and_then(|now| now.config_file.as_ref()).map(PathBuf::from);
@@ -218,10 +222,7 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
     let trusted = unsafe_files::trusted_by_daemon();
     let executables = disk.files().parse(disk.config_file()).map(|file| Executables::of_this_host(&file));
     let state = HostState {
-        release: env!("CARGO_PKG_VERSION")
-            .split(['.', '-'])
-            .map_while(|number| number.parse().ok())
-            .collect(),
+        release: release(),
         config_file: disk.config_file().into(),
         on_disk: disk.files().clone(),
         is_private: extras.is_private(),
@@ -240,6 +241,10 @@ fn open(recipient: &Recipient) -> Result<(Disk, HostState), String> {
         is_instance: instance::name().is_some(),
         unsafe_files: unsafe_files::of_configuration(disk.config_file(), &trusted),
         unsafe_commands: executables.unwrap_or_default().findings(&trusted),
+        host_name: Some(fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().into()),
+        addresses: host.addresses,
+        routing_tables: routing_tables::of_this_host(),
+        remote_name: None,
     };
     trial::adopt_environment(state.runs());
     Ok((disk, state))

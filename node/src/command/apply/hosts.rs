@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
 use std::net::IpAddr;
+use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
+use standin_cluster::Suggested;
 
 use super::Apply;
 use super::destinations::{self, Destinations, Remembered};
@@ -15,10 +17,11 @@ use super::sealing::{Recipient, Sealed};
 use super::session::Session;
 use super::survey::Survey;
 use crate::command::failure::{Failure, Outcome};
+use crate::command::remote::{Destination, LoginError, refuse_virtual_ip};
 use crate::command::table;
 use crate::config::host::Host;
-use crate::config::words::joined;
-use crate::config::{ClusterFile, effective_port};
+use crate::config::words::{joined, shell_word};
+use crate::config::{ClusterFile, effective_port, routing_tables};
 use crate::os::instance;
 use crate::runtime::cluster_key::Label;
 
@@ -28,8 +31,12 @@ const LOSS_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) struct Hosts {
     pub(super) survey: Survey,
     pub(super) sessions: BTreeMap<IpAddr, Session>,
-    /// Where ssh has logged in.
+    /// The destination of `--host`, at which the local node has been reached.
+    pub(super) remote: Option<Destination>,
+    /// Where ssh has logged in to the other nodes.
     destinations: Destinations,
+    /// The nodes whose destination has come neither from a flag nor from an earlier run.
+    defaults: BTreeSet<IpAddr>,
     /// The names of the nodes that have one: in the new file, or else so far.
     names: BTreeMap<IpAddr, String>,
     /// The keys that have had to travel, and a new one.
@@ -38,18 +45,24 @@ pub(super) struct Hosts {
     sent: BTreeSet<(IpAddr, Label)>,
 }
 
-/// This host, before the configuration is known.
+/// This host, or the node that `--host` names, before the configuration is known.
 pub(super) struct Local {
     session: Session,
     pub(super) state: HostState,
     password: Option<String>,
+    remote: Option<Destination>,
 }
 
 impl Local {
-    pub(super) fn open() -> Outcome<Self> {
-        let failed = |why| Failure::refused(format!("this host: {why}"));
+    pub(super) fn open(remote: Option<&Destination>) -> Outcome<Self> {
+        let name = remote.map_or("this host", Destination::as_str);
+        let failed = |why| Failure::refused(format!("{name}: {why}"));
         let mut password = None;
-        let mut session = Session::open(None, &mut password).map_err(failed)?;
+        let mut session = Session::open(remote, &mut password).map_err(|error| match remote {
+            Some(destination) => error.at(destination),
+            None => failed(error.to_string()),
+        })?;
+
         let open = Request::Open {
             addresses: Vec::new(),
             instance: instance::name().map(String::from),
@@ -57,25 +70,53 @@ impl Local {
             hides_keys: true,
             seals_keys: true,
         };
-        let state = session.ask(&open).map_err(failed)?;
-        Ok(Self { session, state, password })
+        let state: HostState = session.ask(&open).map_err(failed)?;
+
+        if remote.is_some() {
+            if !state.is_upgraded() {
+                return Err(failed(
+                    "its Standin is too old for `--host`: upgrade it, or name another node".into(),
+                ));
+            }
+            routing_tables::use_those_of(name, state.routing_tables.clone());
+        }
+        Ok(Self { session, state, password, remote: remote.cloned() })
     }
 
-    /// Its node in the new file, or else the one that it is or was.
-    fn node(&self, file: &ClusterFile) -> Outcome<IpAddr> {
-        let host = Host::read()
-            .map_err(|error| Failure::refused(format!("cannot list this host's addresses: {error}")))?;
-        let running = self.state.running_as();
+    /// Its node in the new file, or else the one that it is or was. `draft` is the path of a file that is not its own.
+    fn node(&self, file: &ClusterFile, draft: Option<&Path>) -> Outcome<IpAddr> {
+        let host = Host { addresses: self.state.addresses.clone(), ..Host::default() };
+        if let Some(node) = file.role_of(&host).node {
+            return Ok(node);
+        }
+
         let mut leaving = self.state.unfinished.iter().flat_map(|it| it.leaving.keys().copied());
-        let own = file
-            .role_of(&host)
-            .node
-            .or(running)
-            .or_else(|| leaving.find(|node| host.addresses.contains_key(node)));
+        let former =
+            self.state.running_as().or_else(|| leaving.find(|node| host.addresses.contains_key(node)));
         let nodes = joined(&file.nodes, ", ");
-        own.ok_or_else(|| {
-            Failure::config(format!("this host is not a node (expected this command on one of {nodes})"))
-        })
+        let refusal = match (&self.remote, draft, former) {
+            (Some(destination), Some(path), _) => {
+                format!(
+                    "{destination} is not a node of {} (expected `--host` with one of {nodes})",
+                    path.display()
+                )
+            }
+            (.., Some(node)) => return Ok(node),
+            (Some(destination), ..) => {
+                format!("{destination} is not a node (expected `--host` with one of {nodes})")
+            }
+            (None, ..) => format!("this host is not a node (expected this command on one of {nodes})"),
+        };
+        Err(Failure::config(refusal))
+    }
+
+    /// Fails if `--host` has led to an address that the cluster serves, or is to serve.
+    fn refuse_virtual_ip(&self, file: &ClusterFile) -> Outcome<()> {
+        let Some(destination) = &self.remote else { return Ok(()) };
+        let served =
+            self.state.status.iter().flat_map(|status| &status.addresses).map(|served| served.address);
+        let wanted = file.addresses.iter().map(|wanted| wanted.public.address);
+        refuse_virtual_ip(destination, self.session.login.address(), served.chain(wanted))
     }
 }
 
@@ -87,8 +128,9 @@ impl Hosts {
         local: Local,
         fresh_key: Secret,
     ) -> Outcome<Self> {
-        let own = local.node(file)?;
-        let Local { session, state, mut password } = local;
+        local.refuse_virtual_ip(file)?;
+        let own = local.node(file, arguments.file.as_deref())?;
+        let Local { session, state, mut password, remote } = local;
         let stored = state
             .unfinished
             .iter()
@@ -108,13 +150,19 @@ impl Hosts {
         let mut hosts = Self {
             survey,
             sessions: [(own, session)].into(),
+            remote,
             destinations: Destinations::new(),
+            defaults: BTreeSet::new(),
             names,
             secrets,
             sent: BTreeSet::new(),
         };
+        let remote_name = hosts.remote.is_some().then(|| hosts.name(own));
+        hosts.survey.hosts.entry(own).and_modify(|state| state.remote_name = remote_name);
+
         // Root's ssh may ask for a password before it fails.
         if env::var_os("SUDO_USER").is_some()
+            && hosts.remote.is_none()
             && arguments.user.is_none()
             && arguments.ssh.is_empty()
             && file.nodes.len() > 1
@@ -144,7 +192,8 @@ impl Hosts {
         for (named, _) in &arguments.witness_instance {
             let node = hosts.find("--witness-instance", named, file)?;
             if node == own || !file.witnesses.contains(&node) && !leaving.contains(&node) {
-                let expected = "another host in `witnesses`; for this one, use `--instance`";
+                let own = hosts.survey.own_name();
+                let expected = format!("another host in `witnesses`; for {own}, use `--instance`");
                 return Err(Failure::usage(format!("--witness-instance {named}: expected {expected}")));
             }
         }
@@ -159,7 +208,7 @@ impl Hosts {
         for node in Vec::from_iter(hosts.sessions.keys().copied()) {
             hosts.check_identity(node, file).map_err(Failure::refused)?;
         }
-        Remembered::of(hosts.survey.own()).store(&hosts.destinations);
+        Remembered::of(hosts.survey.own()).store(&hosts.destinations, &hosts.defaults);
         if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
     }
 
@@ -187,19 +236,39 @@ impl Hosts {
             self.survey.hosts.remove(&node);
             self.sessions.remove(&node);
             self.destinations.remove(&node);
+            self.defaults.remove(&node);
         }
         result
     }
 
     /// The destinations that are not simply a node's address.
-    pub(super) fn other_destinations(&self) -> impl Iterator<Item = (IpAddr, &String)> {
-        self.destinations.iter().filter(|(node, it)| **it != node.to_string()).map(|(node, it)| (*node, it))
+    pub(super) fn other_destinations(&self) -> impl Iterator<Item = (IpAddr, &str)> {
+        self.all_destinations().filter(|(node, destination)| *destination != node.to_string())
+    }
+
+    fn all_destinations(&self) -> impl Iterator<Item = (IpAddr, &str)> {
+        let own = self.remote.iter().map(|destination| (self.survey.local, destination.as_str()));
+        own.chain(self.destinations.iter().map(|(node, destination)| (*node, destination.as_str())))
+    }
+
+    /// Suggests a command for a node that the message has just named: "`standin apply` there", or with `--host` all of it.
+    pub(super) fn command_on(&self, node: IpAddr, arguments: &str) -> String {
+        if self.remote.is_some()
+            && let Some((_, destination)) = self.all_destinations().find(|(other, _)| *other == node)
+        {
+            let instance = self.survey.hosts[&node].operator().instance;
+            let flag = instance.map_or_default(|name| format!("--instance {name} "));
+            let destination = shell_word(destination);
+            return Suggested::elsewhere(format!("--host {destination} {flag}{arguments}")).to_string();
+        }
+        format!("{} there", Suggested::elsewhere(arguments))
     }
 
     /// Remembers the logins for the cluster that this run has founded.
     pub(super) fn remember_for_new_cluster(&mut self) {
         if let Ok(node_list) = self.ask(self.survey.local, &Request::ReadNodeList) {
-            Remembered::of(&HostState { node_list, ..self.survey.own().clone() }).store(&self.destinations);
+            let founded = HostState { node_list, ..self.survey.own().clone() };
+            Remembered::of(&founded).store(&self.destinations, &self.defaults);
         }
     }
 
@@ -212,6 +281,9 @@ impl Hosts {
             for text in named {
                 let node = self.find(flag, text, file)?;
                 let mistake = match (node == self.survey.local, file.nodes.contains(&node), stays) {
+                    (true, ..) if self.remote.is_some() => {
+                        "that is the node of `--host` (expected another one there)"
+                    }
                     (true, ..) => "that is this host",
                     (_, true, false) => {
                         "it is still in `nodes` (expected it to be deleted there, or `--skip`)"
@@ -260,21 +332,25 @@ impl Hosts {
             return Ok(None);
         }
         let remembered = Remembered::of(self.survey.own());
-        let usual = || destinations::hosts(node, self.names.get(&node).map(String::as_str));
+        let user = arguments.user.as_deref().or_else(|| destinations::user_of(self.remote.as_ref()?));
+        let usual = || {
+            let hosts = destinations::hosts(node, self.names.get(&node).map(String::as_str));
+            let prefix = user.map_or_default(|user| format!("{user}@"));
+            Vec::from_iter(hosts.iter().map(|host| format!("{prefix}{host}")))
+        };
         let mut doubtful = None;
+        let mut defaults = Vec::new();
         let candidates = match (given, &arguments.user) {
             (Some(given), _) => vec![given],
-            (None, Some(user)) => usual().iter().map(|host| format!("{user}@{host}")).collect(),
+            (None, Some(_)) => usual(),
             (None, None) => {
                 let (known, is_of_any_cluster) = remembered.get(node).unzip();
+                defaults = usual();
                 if is_of_any_cluster == Some(true) {
-                    doubtful = known.clone().filter(|destination| !usual().contains(destination));
+                    doubtful = known.clone().filter(|destination| !defaults.contains(destination));
                 }
-                known
-                    .clone()
-                    .into_iter()
-                    .chain(usual().into_iter().filter(|host| Some(host) != known.as_ref()))
-                    .collect()
+                defaults.retain(|host| Some(host) != known.as_ref());
+                known.into_iter().chain(defaults.clone()).collect()
             }
         };
         let addresses = file.addresses_of_node(node).collect();
@@ -288,7 +364,7 @@ impl Hosts {
         let mut failure = None;
         let mut wrong_host = None;
         for destination in &candidates {
-            match Session::open(Some(destination), password)
+            match open_session(destination, password)
                 .and_then(|mut session| Ok((session.ask(&open)?, session)))
             {
                 Ok((state, _))
@@ -297,6 +373,9 @@ impl Hosts {
                     self.survey.hosts.insert(node, state);
                     self.sessions.insert(node, session);
                     self.destinations.insert(node, destination.clone());
+                    if defaults.contains(destination) {
+                        self.defaults.insert(node);
+                    }
                     let Err(why) = self.check_identity(node, file) else { return Ok(None) };
                     wrong_host.get_or_insert(why);
                 }
@@ -351,6 +430,21 @@ impl Hosts {
 
     pub(super) fn session(&mut self, node: IpAddr) -> &mut Session {
         self.sessions.get_mut(&node).expect("steps concern only the hosts that have answered")
+    }
+}
+
+/// Logs in to another node than the local one.
+fn open_session(destination: &str, password: &mut Option<String>) -> Result<Session, String> {
+    match Session::open(Some(&Destination::parse(destination)?), password) {
+        Ok(session) => Ok(session),
+        Err(LoginError::Ssh) if env::var_os("SUDO_USER").is_some() => {
+            Err("root's ssh cannot log in (without sudo, this command uses yours, and calls sudo itself)"
+                .into())
+        }
+        Err(LoginError::Ssh) => Err(format!(
+            "ssh cannot log in at {destination} (`--ssh NODE=DESTINATION` or `--user NAME` chooses another login)"
+        )),
+        Err(error) => Err(error.to_string()),
     }
 }
 

@@ -1,16 +1,21 @@
 //! `standin apply`: changes the whole cluster from one host, over the operator's own ssh. The daemons take no part in that
 //! beyond an ordinary reload.
 //!
+//! The *local* node defines the cluster, and has the scripts and the record of an unfinished run. With `--host` it is the node
+//! that the flag names, and the command itself runs on a machine that stores only its logins.
+//!
 //! | module | job |
 //! |---|---|
 //! | `hosts`, `destinations`, `session`, `protocol`, `sealing` | logging in, and talking to each host |
 //! | `files`, `extras` | a configuration's text; its bytes, modes and scripts |
+//! | `checkout` | what differs for a file that is deployed with `--host` |
 //! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
 //! | `survey`, `copies`, `versions`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
 //! | `preview`, `execute` | showing the steps, and taking them |
 //! | `beacons` | whether a pair that has been set up can fail over |
 
 mod beacons;
+mod checkout;
 mod copies;
 mod destinations;
 mod disk;
@@ -51,9 +56,9 @@ use self::hosts::{Hosts, Local};
 use self::plan::{Goal, Plan, Step};
 use self::preview::Checked;
 use self::protocol::{Request, Scripts, label};
-use self::session::parse_destination;
 use super::failure::{Failure, Outcome, well_if};
 use super::preflight::other_holders;
+use super::remote::Destination;
 use super::{table, terminal};
 use crate::config::ClusterFile;
 use crate::config::words::joined;
@@ -70,6 +75,8 @@ const DUPLICATE_TIMEOUT: Duration = Duration::from_secs(12);
 /// Check, copy and load the configuration on all hosts, over ssh
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:
+  # From your own machine, with a file that is kept in git
+  standin --host admin@web1 apply repo/standin.toml
   # After editing /etc/standin/standin.toml on this host
   standin apply
   # After replacing a dead host in `nodes`
@@ -77,7 +84,7 @@ const DUPLICATE_TIMEOUT: Duration = Duration::from_secs(12);
   # Replace the cluster key
   standin apply --rotate-key")]
 pub(crate) struct Apply {
-    /// The file, with the `standin.d` beside it [default: the one that the daemon uses]
+    /// The file, with the `standin.d` beside it. With `--host`, it is on this machine [default: the one that the daemon uses]
     file: Option<PathBuf>,
     /// Do not ask for confirmation
     #[arg(long, short)]
@@ -94,7 +101,7 @@ pub(crate) struct Apply {
     /// Log in to a node at this ssh destination, now and later [default: its name if ssh has an entry for that, else its address]
     #[arg(long, value_name = "NODE=DESTINATION", value_parser = |text: &str| pair(text, parse_destination))]
     ssh: Vec<(String, String)>,
-    /// Log in as this user where `--ssh` is not given
+    /// Log in as this user where `--ssh` is not given [default: the user in `--host`, if any]
     #[arg(long, value_name = "NAME", value_parser = parse_destination)]
     user: Option<String>,
     /// Set a new witness up as a named instance. Existing instances are found by their port
@@ -117,6 +124,10 @@ pub(crate) struct Apply {
     force: bool,
 }
 
+fn parse_destination(text: &str) -> Result<String, &'static str> {
+    Destination::parse(text).map(String::from)
+}
+
 fn pair<E: ToString>(
     text: &str,
     parse: impl Fn(&str) -> Result<String, E>,
@@ -125,8 +136,8 @@ fn pair<E: ToString>(
     Ok((node.into(), parse(value).map_err(|error| error.to_string())?))
 }
 
-/// `has_other_flags`: `--json` or `--socket` was given.
-pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
+/// `remote` is the destination of `--host`. `has_other_flags`: `--json` or `--socket` was given.
+pub(crate) fn apply(arguments: &Apply, remote: Option<&Destination>, has_other_flags: bool) -> Outcome {
     if has_other_flags {
         return Err(Failure::usage(format!(
             "{} takes neither `--json` nor `--socket`",
@@ -140,7 +151,7 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
     };
     let unchanged =
         |failure: Failure| printable(Failure { what: failure.what + "\nNothing was changed.", ..failure });
-    let (goal, copies, mut hosts) = gather(arguments).map_err(unchanged)?;
+    let (goal, copies, mut hosts) = gather(arguments, remote).map_err(unchanged)?;
     let plan = plan::plan(&goal, &hosts.survey).map_err(Failure::refused).map_err(unchanged)?;
     let mut level = None;
     let mut without_beacons = None;
@@ -186,23 +197,37 @@ pub(crate) fn apply(arguments: &Apply, has_other_flags: bool) -> Outcome {
 }
 
 /// Reads the configuration, and logs in to the hosts.
-fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
+fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome<(Goal, Copies, Hosts)> {
+    // Only the node knows the routing tables that a file names.
+    let node = remote.map(|destination| Local::open(Some(destination))).transpose()?;
     let given = arguments.file.as_deref().map(|path| {
         crate::config::read(path)?;
         Files::read(path).map(|files| (path.to_owned(), Extras::read_draft(&files, path), files))
     });
     let mut given = given.transpose().map_err(Failure::config)?;
-    let local = Local::open()?;
+    let local = node.map_or_else(|| Local::open(None), Ok)?;
     let own = &local.state;
-    given.take_if(|(path, ..)| {
-        path.canonicalize().is_ok_and(|path| own.config_file.canonicalize().is_ok_and(|own| own == path))
-    });
-    let (path, extras, files) =
+    if remote.is_none() {
+        given.take_if(|(path, ..)| {
+            path.canonicalize().is_ok_and(|path| own.config_file.canonicalize().is_ok_and(|own| own == path))
+        });
+    }
+
+    let is_checkout = remote.is_some() && given.is_some();
+    let (path, mut extras, files) =
         given.unwrap_or_else(|| (own.config_file.clone(), own.extras.clone(), own.on_disk.clone()));
-    extras.check_encoding(&path).map_err(Failure::config)?;
+    let invalid = |why| match remote {
+        Some(destination) if !is_checkout => Failure::config(format!("{destination}: {why}")),
+        _ => Failure::config(why),
+    };
+    extras.check_encoding(&path).map_err(invalid)?;
+    if is_checkout {
+        extras.access.clear();
+    }
     let extras = extras.in_directory_of(&own.extras);
     let files = files.without_temporary();
-    let file = files.parse(&path).map_err(Failure::config)?;
+    let file = files.parse(&path).map_err(invalid)?;
+
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
     let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
     refuse_unsafe_files(&files, &hosts)?;
@@ -210,22 +235,25 @@ fn gather(arguments: &Apply) -> Outcome<(Goal, Copies, Hosts)> {
     let is_found =
         |path: &str| scripts.get(&hosts.survey.local).is_some_and(|own| own.found.contains_key(path));
     if let Some(unknown) = arguments.replace_script.iter().find(|path| !is_found(path)) {
-        let expected = "the absolute path of a script on this host that the configuration names";
+        let own = hosts.survey.own_name();
+        let expected = format!("the absolute path of a script on {own} that the configuration names");
         return Err(Failure::usage(format!("--replace-script {unknown}: expected {expected}")));
     }
-    let exists = |path: &str| is_found(path) || Path::new(path).is_file();
-    for path in file.unresolved_paths(own_directory(), exists) {
-        let text = format!(
-            "{path} is not copied (expected a path of only letters, digits and `/._-+`): rename it, or copy it yourself."
-        );
-        table::labelled("Warning", terminal::Colour::Yellow, preview::printable(&text));
+    let local = hosts.survey.local;
+    if is_checkout {
+        checkout::refuse_other_scripts(&path, &script_paths(&file), scripts.get(&local), &mut hosts)?;
     }
+    warn_of_unresolved_paths(&file, scripts.get(&local), &mut hosts);
+
     let decide = |forced: &[String]| Copies::new((&files, &extras), &hosts.survey, &scripts, forced);
     let mut forced = arguments.replace_script.clone();
     if !arguments.yes && !arguments.dry_run && io::stdin().is_terminal() {
         forced.extend(preview::ask_for_replacements(&decide(&forced), &hosts));
     }
-    let copies = decide(&forced);
+    let mut copies = decide(&forced);
+    if is_checkout {
+        checkout::make_new_files_private(&files, &hosts.survey, &mut copies);
+    }
     let goal = Goal {
         files,
         file,
@@ -250,7 +278,23 @@ fn refuse_unsafe_files(files: &Files, hosts: &Hosts) -> Outcome<()> {
     errors.is_empty().ok_or_else(|| Failure::config(errors.join("\n")))
 }
 
-/// Each node's copies of the scripts that the file names and this host has.
+/// Warns of each path that only a shell could resolve, and that is therefore not copied.
+fn warn_of_unresolved_paths(file: &ClusterFile, own: Option<&Scripts>, hosts: &mut Hosts) {
+    let local = hosts.survey.local;
+    // A lost connection shows at the next request.
+    let exists = |path: &str| {
+        own.is_some_and(|own| own.found.contains_key(path))
+            || hosts.ask(local, &Request::IsFile(path.into())).unwrap_or(true)
+    };
+    for path in file.unresolved_paths(own_directory(), exists) {
+        let text = format!(
+            "{path} is not copied (expected a path of only letters, digits and `/._-+`): rename it, or copy it yourself."
+        );
+        table::labelled("Warning", terminal::Colour::Yellow, preview::printable(&text));
+    }
+}
+
+/// Each node's copies of the scripts that the file names and the local node has.
 fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr, Scripts>, String> {
     let mut all = BTreeMap::new();
     let local = hosts.survey.local;
@@ -261,6 +305,17 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     }
     let others: Vec<_> =
         file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
+    let own: Scripts = hosts.ask(local, &Request::ReadScripts(script_paths(file)))?;
+    for node in others {
+        let paths = own.found.keys().map(|path| (path.clone(), true)).collect();
+        all.insert(node, hosts.ask(node, &Request::ReadScripts(paths))?);
+    }
+    all.insert(local, own);
+    Ok(all)
+}
+
+/// The paths that the file names and that may be scripts, each with whether it is known to be one.
+fn script_paths(file: &ClusterFile) -> BTreeMap<String, bool> {
     let mut paths = file.named_paths(own_directory());
     // A hook may read it like a script, but it has a token, and another server's ID on each host.
     paths.retain(|path, _| Path::new(path) != Path::new("/etc/standin/hetzner"));
@@ -270,13 +325,7 @@ fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr
     if notifies {
         paths.insert(NOTIFY_SETTINGS.into(), true);
     }
-    let own: Scripts = hosts.ask(local, &Request::ReadScripts(paths))?;
-    for node in others {
-        let paths = own.found.keys().map(|path| (path.clone(), true)).collect();
-        all.insert(node, hosts.ask(node, &Request::ReadScripts(paths))?);
-    }
-    all.insert(local, own);
-    Ok(all)
+    paths
 }
 
 /// Fails if the change would cost an address, or take one from another machine.

@@ -8,7 +8,6 @@ use std::time::Duration;
 use similar::TextDiff;
 
 use standin_base::manual;
-use standin_cluster::Suggested;
 
 use super::copies::{Copies, Difference};
 use super::extras::NOTIFY_SETTINGS;
@@ -17,7 +16,7 @@ use super::forecast::{Forecast, Move, Report, changed_checks};
 use super::hosts::Hosts;
 use super::plan::{Goal, Plan, Step};
 use super::previous::PREVIOUS;
-use super::protocol::{Findings, HostState, Request, Trial, Tried};
+use super::protocol::{Findings, HostState, Request, Trial, Tried, release};
 use super::script_store::SIZE_MAX;
 use super::survey::Survey;
 use crate::command::failure::{Failure, Outcome};
@@ -105,7 +104,9 @@ pub(super) fn check(
         reports.insert(node, Report { findings: found, changed });
     }
     if let Some((node, reply)) = older.first_key_value() {
-        return Err(Failure::refused(upgrade_first(&hosts.names(older.keys()), &hosts.name(*node), reply)));
+        let newer = if hosts.remote.is_some() { "this command" } else { "this host" };
+        let older = hosts.names(older.keys());
+        return Err(Failure::refused(upgrade_first(&older, newer, &hosts.name(*node), reply)));
     }
     errors.extend(restarts.iter().map(|change| {
         format!(
@@ -121,22 +122,22 @@ pub(super) fn check(
 
 /// The refusal for the `older` hosts, with the first error of one of them: the cause may also be another, such as a full disk.
 /// A host's `reply` has a line for each error.
-fn upgrade_first(older: &str, example: &str, reply: &str) -> String {
+fn upgrade_first(older: &str, newer: &str, example: &str, reply: &str) -> String {
     let first_error = reply.lines().next().unwrap_or_default();
     format!(
-        "the release on {older} is older than this host's, and does not accept the configuration: upgrade it first, \
+        "the release on {older} is older than {newer}'s, and does not accept the configuration: upgrade it first, \
          unless this error has another cause\n{example}: {first_error}"
     )
 }
 
-/// Whether a host's release explains why it has refused to check files that this host can parse. A host also refuses a
+/// Whether a host's release explains why it has refused to check files that this program can parse. A host also refuses a
 /// new `key-file` that names another file of its own.
 fn is_too_old(goal: &Goal, survey: &Survey, node: IpAddr) -> bool {
     let host = &survey.hosts[&node];
     let present = host.on_disk.parse(&host.config_file).ok().and_then(|file| file.key_file);
     let is_known_key_file =
         goal.file.key_file == present || goal.file.key_file.as_deref() == Some(instance::key_file());
-    host.release < survey.own().release && is_known_key_file
+    host.release < release() && is_known_key_file
 }
 
 pub(super) fn print_warnings(warnings: &Warnings, hosts: &Hosts) {
@@ -224,11 +225,12 @@ fn print_newer(goal: &Goal, hosts: &Hosts) {
             newer.push(node);
         }
     }
-    if !newer.is_empty() {
+    if let Some(&&first) = newer.first() {
         let text = format!(
-            "{} has newer files than this host. To keep those, run {apply} there instead.",
+            "{} has newer files than {}. To keep those, run {apply} instead.",
             hosts.names(newer),
-            apply = Suggested::elsewhere("apply")
+            hosts.survey.own_name(),
+            apply = hosts.command_on(first, "apply")
         );
         table::labelled("Warning", Colour::Yellow, text);
     }
@@ -252,9 +254,9 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
             }
             Difference::LaterScript { name, theirs, ours } => {
                 warn(format!(
-                    "{name} is newer on {on}, and is kept. To spread it, run {} there. To replace it as follows, add \
+                    "{name} is newer on {on}, and is kept. To spread it, run {}. To replace it as follows, add \
                      `--replace-script {name}`:",
-                    Suggested::elsewhere("apply")
+                    hosts.command_on(nodes[0], "apply")
                 ));
                 theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
             }
@@ -272,8 +274,9 @@ pub(super) fn print_copies(copies: &Copies, hosts: &Hosts) {
                 theirs.iter().for_each(|theirs| print_script_diff(name, theirs, ours));
             }
             Difference::UncopiedScript { name } => warn(format!(
-                "{name} is missing on {on}, and is not copied (expected a regular file of at most {} MiB here).",
-                SIZE_MAX >> 20
+                "{name} is missing on {on}, and is not copied (expected a regular file of at most {} MiB on {}).",
+                SIZE_MAX >> 20,
+                hosts.survey.own_name()
             )),
             Difference::KeptMode { name, mode, wanted } => item(format!(
                 "Note: {} keeps the mode {mode:o} on {on}. If you want {wanted:o}, run `chmod` there.",
@@ -353,7 +356,7 @@ pub(super) fn print_forecast(forecast: &Forecast, hosts: &Hosts) {
     for (node, Tried { name, failure, .. }) in &forecast.failing_holders {
         let why = failure
             .clone()
-            .unwrap_or_else(|| format!("{} there says why", Suggested::elsewhere("check --run-checks")));
+            .unwrap_or_else(|| format!("{} says why", hosts.command_on(*node, "check --run-checks")));
         let text = format!("on {}: check {name}: fails on the holder: {why}", hosts.name(*node));
         table::labelled("Warning", Colour::Yellow, printable(&text));
     }
@@ -398,7 +401,7 @@ mod tests {
 
     #[test]
     fn the_advice_to_upgrade_has_one_error_of_one_host() {
-        let text = upgrade_first("b and c", "b", "No space left on device\nanother error");
+        let text = upgrade_first("b and c", "this host", "b", "No space left on device\nanother error");
         assert!(
             text.contains("upgrade it first") && text.ends_with("\nb: No space left on device"),
             "{text}"

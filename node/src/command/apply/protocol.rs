@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use standin_cluster::Status;
@@ -23,15 +22,16 @@ use crate::runtime::cluster_key::{Key, Label};
 /// The first line that a host prints. It changes if this protocol does so incompatibly.
 pub(super) const GREETING: &str = "standin apply-host 1";
 
-/// `apply` sends an empty line this often. A host gives its lock up after a longer silence, since the other may have lost power.
-pub(super) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
-pub(super) const SILENCE_MAX: Duration = Duration::from_secs(30);
-
 pub(super) type Secret = [u8; 32];
 
 /// The public name of a key.
 pub(super) fn label(secret: &Secret) -> Label {
     Key::new(secret).label
+}
+
+/// The numbers of this program's version.
+pub(super) fn release() -> Vec<u32> {
+    env!("CARGO_PKG_VERSION").split(['.', '-']).map_while(|number| number.parse().ok()).collect()
 }
 
 #[derive(Serialize, Deserialize)]
@@ -95,6 +95,10 @@ pub(super) enum Request {
     RecordHistories(BTreeMap<String, History>),
     /// Answers with the text of the committed node list, or with none.
     ReadNodeList,
+    /// Answers with whether this path leads to a regular file. 0.8.0 does not know this request, or the following ones.
+    IsFile(String),
+    /// Answers with the SHA-256 of the regular file to which this path leads, or with none.
+    HashScript(String),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -145,6 +149,17 @@ pub(super) struct HostState {
     /// The same for the commands of that configuration.
     #[serde(default)]
     pub(super) unsafe_commands: Vec<String>,
+    /// None from 0.8.0, which also sends neither of the next two fields.
+    pub(super) host_name: Option<String>,
+    /// Its IP addresses, with the interface of each.
+    #[serde(default)]
+    pub(super) addresses: BTreeMap<IpAddr, String>,
+    /// The numbers of its routing tables, by the names that a configuration may use.
+    #[serde(default)]
+    pub(super) routing_tables: BTreeMap<String, u32>,
+    /// What messages call the node that `--host` names. No host sends this.
+    #[serde(skip)]
+    pub(super) remote_name: Option<String>,
 }
 
 /// The scripts that a host has, by their paths.

@@ -2,16 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Read as _;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 
 use super::extras::{Access, Extras, own_directory, protect_hidden};
 use super::previous::Previous;
 use super::protocol::{Record, Script, Scripts};
-use super::staging::Staging;
+use super::staging::{Staging, at};
 use super::versions::{HISTORY_MAX, History, continued, hash};
 use crate::os::instance;
 use crate::runtime::jobs::files::read_json;
@@ -56,11 +57,30 @@ fn read_records() -> Records {
 }
 
 /// Other files, such as one whose presence takes a host out of service, belong to their host.
-fn looks_like_a_script(path: &Path) -> bool {
+pub(super) fn looks_like_a_script(path: &Path) -> bool {
     let Some(file) = fs::metadata(path).ok().filter(fs::Metadata::is_file) else { return false };
     let mut start = [0; 2];
     let has_text = fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok();
     has_text && (file.mode() & 0o100 != 0 || start == *b"#!")
+}
+
+/// The SHA-256 of a regular file of any size, also behind a link. None if there is no such file.
+pub(super) fn hash_file(path: &Path) -> Result<Option<String>, String> {
+    if !path.is_file() {
+        return Ok(None);
+    }
+
+    let mut file = BufReader::new(fs::File::open(path).map_err(at(path))?);
+    let mut digest = Context::new(&SHA256);
+    loop {
+        let part = file.fill_buf().map_err(at(path))?;
+        let length = part.len();
+        if length == 0 {
+            return Ok(Some(hex::encode(digest.finish())));
+        }
+        digest.update(part);
+        file.consume(length);
+    }
 }
 
 /// Replaces the histories of scripts. An empty one removes the record.

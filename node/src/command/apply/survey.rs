@@ -14,7 +14,7 @@ use crate::runtime::cluster_key::Label;
 
 /// The hosts that have answered.
 pub(super) struct Survey {
-    /// The node on which the command runs. It is among `hosts`, and defines which cluster is meant.
+    /// The node on which the command runs, or that `--host` names. It is among `hosts`, and defines which cluster is meant.
     pub(super) local: IpAddr,
     pub(super) hosts: BTreeMap<IpAddr, HostState>,
 }
@@ -22,6 +22,11 @@ pub(super) struct Survey {
 impl HostState {
     pub(super) const fn runs(&self) -> bool {
         self.status.is_some()
+    }
+
+    /// Whether its release is later than 0.8.0.
+    pub(super) const fn is_upgraded(&self) -> bool {
+        self.host_name.is_some()
     }
 
     /// An operator on that host, whose instance need not be this command's.
@@ -90,6 +95,11 @@ impl Survey {
         &self.hosts[&self.local]
     }
 
+    /// What a message calls the local node.
+    pub(super) fn own_name(&self) -> &str {
+        self.own().remote_name.as_deref().unwrap_or("this host")
+    }
+
     pub(super) fn statuses(&self) -> impl Iterator<Item = &Status> {
         self.hosts.values().filter_map(|host| host.status.as_ref())
     }
@@ -154,11 +164,12 @@ impl Survey {
         }
 
         let is_heard = self.own().sees(node).is_some_and(|it| it.up);
+        let own = self.own_name();
         let other_login = format!("If ssh has led to the wrong host, add `--ssh {node}=DESTINATION`");
         Err(match self.is_foreign(node) {
-            true if is_heard => format!("{name} is a node of another cluster than this host. {other_login}"),
+            true if is_heard => format!("{name} is a node of another cluster than {own}. {other_login}"),
             true if stays => format!(
-                "{name} is a node of another cluster than this host. Remove it from that one first, or run this \
+                "{name} is a node of another cluster than {own}. Remove it from that one first, or run this \
                  command there. To make it a witness of both, use `--witness-instance {node}=NAME`. If it has \
                  only been started with a key of its own, stop its daemon, delete {}/nodes there, and run \
                  this again. {other_login}",

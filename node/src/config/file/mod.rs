@@ -44,6 +44,7 @@ use standin_cluster::{
 };
 use standin_core::time::Duration;
 
+pub(crate) use self::ip_words::routing_tables;
 #[cfg(test)]
 use self::reader::{parse, read};
 use self::recorder_options::RecorderOptions;

@@ -1,12 +1,11 @@
 //! Routes and rules in the words of `ip route` and `ip rule`.
 
 mod route;
+pub(crate) mod routing_tables;
 mod rule;
 
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::ops::Range;
-use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use standin_core::text::nearest;
@@ -93,9 +92,10 @@ impl<'a> Words<'a> {
             "default" => Some(253),
             "main" => Some(254),
             "local" => Some(255),
-            _ => named_table(word),
+            _ => routing_tables::number_of(word),
         });
-        let wrong = || self.wrong(format!("{} is not a routing table of this host", quoted(word)));
+        let host = routing_tables::host();
+        let wrong = || self.wrong(format!("{} is not a routing table of {host}", quoted(word)));
         found.filter(|table| *table != 0).ok_or_else(wrong)
     }
 
@@ -142,25 +142,6 @@ fn masked(address: IpAddr, bits: u8) -> IpAddr {
             Ipv6Addr::from_bits(six.to_bits() & u128::MAX.checked_shl(128 - bits).unwrap_or(0)).into()
         }
     }
-}
-
-/// What the files of `ip` call a table: lines of a number and a name.
-fn named_table(name: &str) -> Option<u32> {
-    let folders = ["/etc/iproute2", "/usr/share/iproute2", "/usr/lib/iproute2"].map(Path::new);
-    let parts = |folder: &Path| -> Vec<PathBuf> {
-        let parts = fs::read_dir(folder.join("rt_tables.d")).into_iter().flatten().flatten();
-        let parts =
-            parts.map(|part| part.path()).filter(|part| part.extension().is_some_and(|it| it == "conf"));
-        parts.chain([folder.join("rt_tables")]).collect()
-    };
-    folders.into_iter().flat_map(parts).find_map(|file| {
-        let text = fs::read_to_string(file).ok()?;
-        text.lines().find_map(|line| {
-            let mut words = line.split('#').next()?.split_whitespace();
-            let (table, called) = (number(words.next()?)?, words.next()?);
-            (called == name).then_some(table)
-        })
-    })
 }
 
 #[cfg(test)]

@@ -1,0 +1,283 @@
+//! `standin --host NODE apply`, as a user who is not root, with a substitute for ssh. The last host is the workstation.
+
+use standin_testbed::CommandOutput;
+
+use super::{FILE, Reader};
+use crate::STANDIN;
+use crate::common::bed::has_words;
+
+/// The workstation's ssh. It lists its destinations in `logins`, and needs one of two users.
+///
+/// With `FILTER`, that script of sed edits the requests for 10.0.0.2.
+const SSH: &str = r#"#!/bin/sh
+[ "$1" != -G ] || exit 0
+for word; do destination=$command command=$word; done
+echo "$destination" >>logins
+case $destination in admin@* | deploy@*) host=${destination#*@} ;; *) exit 255 ;; esac
+case $host in
+    www) host=10.0.0.1 command="SSH_CONNECTION='10.0.0.9 40000 192.0.2.10 22'; $command" ;;
+    b.example) host=10.0.0.2 ;;
+esac
+[ "$host" = 10.0.0.2 ] && [ -n "$FILTER" ] || exec connect "$host" "$command"
+sed -u "$FILTER" | connect "$host" "$command"
+"#;
+
+const DEPLOY: &str = "standin --host admin@10.0.0.1 apply --yes repo/standin.toml";
+
+/// Hosts that cannot log in to each other, and a workstation with a checkout in `repo`.
+struct Site {
+    reader: Reader,
+    workstation: usize,
+}
+
+impl Site {
+    /// The checkout has the first two hosts as its nodes.
+    fn new(name: &str, hosts: usize) -> Option<Self> {
+        let reader = Reader::new(name, hosts + 1)?;
+        reader.start_sshd(0..hosts);
+        // The user may not be permitted to enter the directory of the build.
+        reader.on(
+            hosts,
+            &format!(
+                "mkdir -p /run/programs /run/user/repo; cd /run/programs
+cp /run/shared/ssh connect; cat >ssh <<'END'\n{SSH}END
+touch standin; chmod 755 *; mount --bind {STANDIN} standin; chown -R nobody /run/user"
+            ),
+        );
+        reader.substitute("ssh", "exit 255");
+
+        let site = Self { reader, workstation: hosts };
+        site.run(
+            r#"cat >repo/standin.toml <<END
+nodes = { a = "10.0.0.1", b = "10.0.0.2" }
+key-file = "/etc/standin/key"
+[[address]]
+address = "192.0.2.10/24"
+interface = "eth0"
+END"#,
+        );
+        Some(site)
+    }
+
+    /// The same with a running cluster.
+    fn founded(name: &str, hosts: usize) -> Option<Self> {
+        let site = Self::new(name, hosts)?;
+        site.run(DEPLOY);
+        for host in 0..2 {
+            site.reader.on(host, "until grep '^made .* cluster ' /var/lib/standin/nodes; do sleep 0.1; done");
+        }
+        Some(site)
+    }
+
+    fn execute(&self, commands: &str) -> CommandOutput {
+        let user = "setpriv --reuid nobody --regid nogroup --clear-groups";
+        let environment =
+            "env -i -C /run/user HOME=/run/user TMPDIR=/run/user PATH=/run/programs:/usr/bin:/bin";
+        let commands = shlex::try_quote(commands).unwrap();
+        self.reader.execute(self.workstation, &format!("{user} {environment} sh -ec {commands}"))
+    }
+
+    /// Runs commands that must succeed on the workstation, and returns their output.
+    #[track_caller]
+    fn run(&self, commands: &str) -> String {
+        let output = self.execute(commands);
+        assert!(output.ok(), "{commands}\n{output:?}");
+        output.out
+    }
+
+    #[track_caller]
+    fn assert_refuses(&self, commands: &str, status: i32, words: &str) {
+        let before = [self.files(0), self.files(1)];
+        let output = self.execute(commands);
+        assert_eq!(output.status, status, "{output:?}");
+        assert!(has_words(&output.err, words), "{output:?}");
+        assert_eq!([self.files(0), self.files(1)], before, "{commands}");
+    }
+
+    /// The destinations at which commands log in.
+    #[track_caller]
+    fn logins_of(&self, commands: &str) -> String {
+        self.run(&format!("rm -f logins; {commands} >/dev/null; xargs <logins")).trim().into()
+    }
+
+    fn files(&self, host: usize) -> String {
+        self.reader.on(host, "cd /etc/standin; find . -type f | sort | xargs -r sha256sum")
+    }
+
+    fn key(&self, host: usize) -> String {
+        self.reader.on(host, "cat /etc/standin/key").trim().into()
+    }
+
+    #[track_caller]
+    fn assert_workstation_lacks(&self, key: &str) {
+        let search = format!("grep -rl {key} /run/user /etc/standin /var/lib/standin || true");
+        assert_eq!(self.reader.on(self.workstation, &search), "");
+    }
+
+    /// Waits until the first node reports an unfinished run, and no node is locked.
+    fn await_unfinished(&self) {
+        self.run(
+            "until standin --host admin@10.0.0.1 status --json | grep apply_unfinished; do sleep 0.1; done",
+        );
+        for host in 0..2 {
+            self.reader.on(host, "flock /etc/standin true");
+        }
+    }
+}
+
+#[test]
+fn a_checkout_founds_and_changes_a_cluster() {
+    let Some(site) = Site::new("apply-remote", 2) else { return };
+    let modes = |host| site.reader.on(host, "cd /etc/standin; stat -c '%a %U' standin.toml standin.d/*");
+
+    site.assert_refuses(&DEPLOY.replace("10.0.0.1", "www"), 64, "192.0.2.10 is a virtual IP");
+    site.assert_refuses(&DEPLOY.replace("admin@", ""), 255, "10.0.0.1: ssh cannot log in");
+    assert_eq!(site.logins_of(DEPLOY), "admin@10.0.0.1 admin@10.0.0.2");
+    site.assert_workstation_lacks(&site.key(0));
+
+    site.run("sed s/10.0.0.1/10.0.0.7/ repo/standin.toml >other.toml");
+    site.assert_refuses(
+        "standin --host admin@10.0.0.1 apply --yes other.toml",
+        78,
+        "admin@10.0.0.1 is not a node of other.toml",
+    );
+
+    site.run(
+        r#"cd repo; mkdir standin.d checks; printf '#!/bin/sh\n' >checks/web
+           printf '[[check]]\nname = "web"\ncommand = "/etc/standin/checks/web"\n' >standin.d/web.toml"#,
+    );
+    site.assert_refuses(DEPLOY, 78, "repo/checks/web is missing on a (10.0.0.1)");
+    site.reader
+        .on(0, r"cd /etc/standin; mkdir checks; printf '#!/bin/sh\n\n' >checks/web; chmod 755 checks/web");
+    site.assert_refuses(DEPLOY, 78, "repo/checks/web differs from /etc/standin/checks/web on a (10.0.0.1)");
+
+    site.reader.on(1, &format!("chmod 644 {FILE}"));
+    site.run(&format!("echo >>repo/checks/web; echo '# an edit' >>repo/standin.toml; {DEPLOY}"));
+    assert_eq!(site.files(0), site.files(1));
+    assert_eq!(site.reader.on(1, &format!("cat {FILE}")), site.run("cat repo/standin.toml"));
+    assert_eq!(modes(0), "600 root\n600 root\n");
+    assert_eq!(modes(1), "644 root\n600 root\n");
+    assert!(site.run(DEPLOY).starts_with("Nothing to do"));
+}
+
+#[test]
+#[ignore = "slow: it changes the key and the nodes"]
+fn slow_a_workstation_rotates_the_key_and_replaces_a_host() {
+    let Some(mut site) = Site::founded("apply-remote-key", 3) else { return };
+
+    let retired = site.key(0);
+    site.run("standin --host admin@10.0.0.2 apply --yes --rotate-key");
+    let current = site.key(0);
+    assert_ne!(current, retired);
+    assert_eq!(site.key(1), current);
+
+    site.reader.bed.power_off(1).unwrap();
+    site.run(&format!(r#"sed -i 's/b = "10.0.0.2"/c = "10.0.0.3"/' repo/standin.toml; {DEPLOY} --remove b"#));
+    assert_eq!(site.files(2), site.files(0));
+    site.run("until standin --host admin@10.0.0.3 status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
+    site.assert_workstation_lacks(&retired);
+    site.assert_workstation_lacks(&current);
+}
+
+#[test]
+#[ignore = "slow: it rotates the key twice"]
+fn slow_a_run_is_continued_after_a_lost_connection_and_after_ctrl_c() {
+    let Some(site) = Site::founded("apply-remote-cut", 2) else { return };
+    let rotate = format!("{DEPLOY} --rotate-key");
+    let assert_continues = |retired: &str| {
+        site.await_unfinished();
+        site.run("standin --host admin@10.0.0.2 addresses");
+        site.run(&rotate);
+        assert_eq!(site.files(0), site.files(1));
+        assert!(!site.key(0).contains(retired));
+        site.run("until standin --host admin@10.0.0.1 status --nagios; do sleep 0.1; done");
+    };
+
+    // The connection ends at that node's second installation, while both keys are valid.
+    let retired = site.key(0);
+    let lost = site.execute(&format!(r#"FILTER='/"Install"/{{x;/./Q;g}}' {rotate}"#));
+    assert_eq!(lost.status, 1, "{lost:?}");
+    assert!(has_words(&lost.err, "b (10.0.0.2): the connection has been lost"), "{lost:?}");
+    assert_continues(&retired);
+
+    let retired = site.key(0);
+    let interrupted = site.execute(&format!(
+        r#"FILTER=$(printf '/"Install"/w held\n/"Install"/d') {rotate} &
+           until test -s held; do sleep 0.1; done; kill -INT $!; wait $!"#
+    ));
+    assert_eq!(interrupted.status, 1, "{interrupted:?}");
+    assert!(has_words(&interrupted.err, "interrupted"), "{interrupted:?}");
+    assert_continues(&retired);
+}
+
+#[test]
+#[ignore = "slow: it runs the command many times"]
+fn slow_only_the_logins_of_flags_are_remembered_and_only_on_the_workstation() {
+    let Some(site) = Site::founded("apply-remote-ssh", 2) else { return };
+    let as_another_user = DEPLOY.replace("admin@", "deploy@");
+
+    assert_eq!(site.logins_of(&as_another_user), "deploy@10.0.0.1 deploy@10.0.0.2");
+    assert_eq!(site.logins_of(DEPLOY), "admin@10.0.0.1 admin@10.0.0.2");
+    site.run(&format!("{DEPLOY} --ssh b=deploy@b.example"));
+    assert_eq!(site.logins_of(DEPLOY), "admin@10.0.0.1 deploy@b.example");
+
+    // A node that shares the home directory still tries its usual login.
+    site.reader.on(site.workstation, "cp -r /run/user/.local/state /run/shared/state");
+    let on_node = site.reader.execute(0, "XDG_STATE_HOME=/run/shared/state standin apply --yes");
+    assert!(has_words(&on_node.err, "ssh cannot log in at 10.0.0.2"), "{on_node:?}");
+}
+
+#[test]
+#[ignore = "slow: it runs the command many times"]
+fn slow_the_node_is_the_local_host_of_a_run() {
+    let Some(site) = Site::founded("apply-remote-own", 2) else { return };
+    let without_file = "standin --host admin@10.0.0.1 apply";
+
+    site.reader.on(0, &format!("echo 'lable = 1' >>{FILE}"));
+    site.assert_refuses(without_file, 78, &format!("admin@10.0.0.1: {FILE}:6:"));
+    site.reader.on(0, &format!("sed -i 's/^lable/# &/' {FILE}"));
+    site.assert_refuses(without_file, 1, "confirm with `--yes`");
+    site.assert_refuses(&format!("{without_file} --skip a"), 64, "that is the node of `--host`");
+    site.run(&format!("{without_file} --yes"));
+    assert_eq!(site.files(0), site.files(1));
+
+    site.reader.on(1, &format!("echo '# later' >>{FILE}; touch -d '1 minute' {FILE}"));
+    let preview = site.run(&format!("{without_file} --dry-run"));
+    let advice =
+        "newer files than a (10.0.0.1). To keep those, run `standin --host admin@10.0.0.2 apply` instead";
+    assert!(has_words(&preview, advice), "{preview}");
+
+    // Only the nodes know the name of this table.
+    site.run(r#"echo 'routes = ["default via 192.0.2.254 table uplink"]' >>repo/standin.toml"#);
+    site.assert_refuses(DEPLOY, 78, "is not a routing table of admin@10.0.0.1");
+    for host in 0..2 {
+        site.reader.on(host, "mkdir -p /etc/iproute2; echo '100 uplink' >>/etc/iproute2/rt_tables");
+    }
+    site.run(DEPLOY);
+    assert!(site.reader.on(1, &format!("cat {FILE}")).contains("table uplink"));
+}
+
+#[test]
+#[ignore = "slow: it adds a node"]
+fn slow_a_witness_that_is_an_instance_can_be_the_node() {
+    let Some(site) = Site::founded("apply-remote-third", 3) else { return };
+    site.reader.on(2, "cp /run/shared/systemctl /run/shared/plain-systemctl");
+    site.reader.substitute(
+        "systemctl",
+        r#"[ "$*" = 'enable --now standin@web' ] || exec plain-systemctl "$@"
+setsid standind --instance web --config </dev/null >/run/instance.log 2>&1 &"#,
+    );
+    site.run(r#"sed -i '1s/ }$/, c = "10.0.0.3" }\nwitnesses = ["c"]/' repo/standin.toml"#);
+    site.run(&format!("{DEPLOY} --witness-instance c=web"));
+
+    let through_witness = "standin --host admin@10.0.0.3 --instance web apply --yes repo/standin.toml";
+    site.run(&format!("echo '# an edit' >>repo/standin.toml; {through_witness}"));
+    let file = site.run("cat repo/standin.toml");
+    assert_eq!(site.reader.on(2, "cat /etc/standin/instances/web/standin.toml"), file);
+    assert_eq!(site.reader.on(0, &format!("cat {FILE}")), file);
+
+    site.run(
+        r#"cd repo; echo true >hook; printf '[commands]\nstart = "/etc/standin/hook"\n' >>standin.toml"#,
+    );
+    site.assert_refuses(through_witness, 78, "repo/hook would not be deployed");
+}
