@@ -52,6 +52,7 @@ pub(super) enum Purpose {
     WatchRouters,
     AwaitNeighbour,
     VerdictHook,
+    StoreFailedDrills,
 }
 
 /// The jobs whose results are awaited.

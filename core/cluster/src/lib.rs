@@ -13,7 +13,7 @@
 //! | `health/` | health checks, and the scores of single addresses | `HealthChecks` |
 //! | `shutdown` | the stages of a graceful stop | `Shutdown` |
 //! | `reachability/` | whether clients reach this host: the rules for own addresses, routes and gateways | in the next two |
-//! | `addresses/` | addresses on this host: their life cycle, announcements, routes, claims, systemd units, serial numbers | `Addresses` |
+//! | `addresses/` | addresses on this host: their life cycle, announcements, routes, claims, systemd units, failed drills, serial numbers | `Addresses` |
 //! | `beacons/` | evidence from the clients' link: a pair's rule, other clusters, dead ports | `Beacons` |
 //! | `hooks` | the order in which hooks run | `Hooks` |
 //! | `clients/` | the connections of clients, which the next holder resets | `Clients` |
@@ -114,6 +114,7 @@ pub use self::api::config::{
     PRIORITY_DEFAULT, Probe, SCORES, TimingProfile,
 };
 pub use self::api::control::{Maintenance, Request, RequestId, Response};
+pub use self::api::failed_drills::{DrillStage, FailedDrill, FailedDrillStatus};
 pub use self::api::file_findings::{DrillPins, FileFindings, UnloadedEdit};
 pub use self::api::hook_types::{HookWait, PendingHook};
 pub use self::api::host::{

@@ -16,14 +16,15 @@ use standin_base::private::Private;
 
 use crate::api::attribution::Attribution;
 use crate::api::config::{Config, HookConfig, Probe};
+use crate::api::control::Request;
 use crate::api::host::{CommandEnd, Done, Order};
 use crate::api::probe::ProgramProbe;
 use crate::api::startup::Startup;
-use crate::transport::wire::{Frames, MAGIC, Message};
+use crate::transport::wire::{Command, Frames, MAGIC, Message};
 
 /// The kinds of frames that may hold such text: `Details`, `CommandResult`, `Tunnel` and `Relay`.
 const WITH_TEXT: [u8; 4] = [1, 4, 7, 100];
-/// The kind of `Command`, which has such text only if it says who has given it.
+/// The kind of `Command`, which has such text only if it says who has given it, or how a drill has failed.
 const COMMAND: u8 = 3;
 /// The kind of `Copy`, and where the copied frame begins in it.
 const COPY: u8 = 8;
@@ -108,6 +109,9 @@ impl Redactor {
     pub fn order(&self, order: &mut Order) {
         if let Order::Configure(config) = order {
             self.config(config);
+        } else if let Order::Request(_, Request::DrillFailed { problem, .. }) = order {
+            // The ending is stored, and so is part of a decision.
+            self.private(&mut problem.details);
         } else if let Order::Request(_, request) = order
             && let Some(by) = request.by_mut()
         {
@@ -160,7 +164,9 @@ impl Redactor {
         let frame = if is_copy { sent.get(COPIED_AT..).unwrap_or_default() } else { sent };
         match frame.get(Frames::HEAD) {
             _ if !frame.starts_with(&MAGIC) => &[],
-            Some(kind) if WITH_TEXT.contains(kind) || is_attributed(frame) => core::slice::from_ref(kind),
+            Some(kind) if WITH_TEXT.contains(kind) || is_command_with_text(frame) => {
+                core::slice::from_ref(kind)
+            }
             _ => frame,
         }
     }
@@ -168,7 +174,7 @@ impl Redactor {
     fn frame(&self, frame: &[u8], is_outermost: bool, out: &mut Vec<u8>) {
         let Some(kind) = frame
             .get(Frames::HEAD)
-            .filter(|kind| WITH_TEXT.contains(kind) || **kind == COPY || is_attributed(frame))
+            .filter(|kind| WITH_TEXT.contains(kind) || **kind == COPY || is_command_with_text(frame))
         else {
             return out.extend_from_slice(frame);
         };
@@ -194,8 +200,16 @@ impl Redactor {
             for by in details.orders.attributions_mut() {
                 self.attribution(by);
             }
-        } else if let Message::Command { by: Some(by), .. } = &mut message {
-            self.attribution(by);
+            for drill in &mut details.failed_drills.0 {
+                self.private(&mut drill.problem.details);
+            }
+        } else if let Message::Command { command, by, .. } = &mut message {
+            if let Some(by) = by {
+                self.attribution(by);
+            }
+            if let Command::DrillFailed { problem, .. } = command {
+                self.private(&mut problem.details);
+            }
         } else if let Message::CommandResult { error: Some(error), .. } = &mut message {
             self.text(error);
         } else if let Message::Tunnel { bytes } = &mut message {
@@ -263,10 +277,16 @@ impl Redactor {
     }
 }
 
-/// Whether a frame is a command that says who has given it.
-fn is_attributed(frame: &[u8]) -> bool {
+/// Whether a frame is a command that says who has given it, or how a drill has failed.
+fn is_command_with_text(frame: &[u8]) -> bool {
     frame.get(Frames::HEAD) == Some(&COMMAND)
-        && matches!(Message::decode(frame), Ok(Some(Message::Command { by: Some(_), .. })))
+        && matches!(
+            Message::decode(frame),
+            Ok(Some(
+                Message::Command { by: Some(_), .. }
+                    | Message::Command { command: Command::DrillFailed { .. }, .. }
+            ))
+        )
 }
 
 /// Follows a stream of CTDB's packets. A reply to a control may have a check's output, and is only passed on to a client.
@@ -302,9 +322,11 @@ impl CtdbPackets {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::control::RequestId;
+    use crate::api::failed_drills::{DrillStage, FailedDrill};
     use crate::api::status::CheckStatus;
     use crate::transport::orders::Orders;
-    use crate::transport::wire::{Command, Details};
+    use crate::transport::wire::{Details, LastList};
 
     fn encoded(message: &Message) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -322,8 +344,19 @@ mod tests {
             CheckStatus { name: "web".into(), failure: Failure::private(secret), ..CheckStatus::default() };
         let by = Some(Attribution::new(secret, secret));
         let orders = Orders { drain: by.clone(), ..Orders::default() };
-        let details = Details { checks: alloc::vec![check], orders, ..Details::default() };
+        let address = [192, 0, 2, 10].into();
+        let stage = DrillStage::Test;
+        let problem = Failure::private(secret);
+        let drill = FailedDrill { address, unix_micros: 1, stage, problem: problem.clone() };
+        let failed_drills = LastList(alloc::vec![drill]);
+        let details = Details { checks: alloc::vec![check], orders, failed_drills, ..Details::default() };
         let messages = [
+            Message::Command {
+                id: 2,
+                command: Command::DrillFailed { address, stage, problem },
+                expires: 5,
+                by: None,
+            },
             Message::Command { id: 1, command: Command::DrainPersistently, expires: 5, by },
             Message::Details { details: details.into() },
             Message::CommandResult { id: 1, error: Some(secret.into()) },
@@ -375,6 +408,21 @@ mod tests {
         assert_eq!(failure, redacted("exited with status 1: hunter2"));
         assert_ne!(failure, redacted("exited with status 2: hunter2"));
         assert!(redacted("").is_empty());
+    }
+
+    #[test]
+    fn a_failed_drill_keeps_its_ending_and_loses_its_output() {
+        let sent = Failure::decode("exited with status 7: hunter2");
+        let address = [192, 0, 2, 10].into();
+        let request =
+            Request::DrillFailed { node: 1, address, stage: DrillStage::Test, problem: sent.clone() };
+        let mut order = Order::Request(RequestId(1), request);
+
+        Redactor::new([7; 16]).order(&mut order);
+
+        let Order::Request(_, Request::DrillFailed { problem, .. }) = order else { panic!("{order:?}") };
+        assert_eq!(problem.ending, sent.ending);
+        assert!(!problem.encode().contains("hunter2"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The active configuration, and what was fixed when the daemon started.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, SocketAddr};
@@ -61,16 +61,6 @@ impl Settings {
     /// An address, unless the node is a witness.
     pub(crate) fn address_of(&self, node: IpAddr, address: IpAddr) -> Option<&AddressConfig> {
         self.config.addresses_of(node).get(*self.indices.get(&address)?)
-    }
-
-    /// Those of these addresses that are configured, and the other addresses of their groups.
-    pub(crate) fn with_groups(&self, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
-        let all = &self.config.addresses;
-        let named =
-            || addresses.iter().filter_map(|address| all.get(*self.indices.get(&address.to_canonical())?));
-        let groups: BTreeSet<&String> = named().filter_map(|one| one.group.as_ref()).collect();
-        let members = all.iter().filter(|one| one.group.as_ref().is_some_and(|group| groups.contains(group)));
-        named().chain(members).map(|one| one.address).collect()
     }
 
     /// Whether an address is a floating one, or that of a node.

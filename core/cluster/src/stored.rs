@@ -1,7 +1,12 @@
 //! A small value that is kept on disk. Writes never overlap, so the last one wins.
 
+use standin_base::time::Duration;
+
+/// How long a request waits for the disk: less than a node that has forwarded it waits.
+pub(super) const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// A value, and how far the disk has followed it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Stored<T> {
     wanted: T,

@@ -241,4 +241,10 @@ plants! {
     PromotionDoesNotWait "promotion-does-not-wait",
     /// A host of a pair that hears neither its partner nor its gateway is told MASTER.
     IsolatedHostIsPromoted "isolated-host-is-promoted",
+    /// A host that has failed a drill reports that, but keeps its rank for the address.
+    FailedDrillIsIgnored "failed-drill-is-ignored",
+    /// A restart of the daemon forgets the drills that have failed on its host.
+    FailedDrillIsForgotten "failed-drill-is-forgotten",
+    /// A host that has failed a drill leaves the address to a holder whose `serve-last` or weighted check is down.
+    FailedDrillBarsFailover "failed-drill-bars-failover",
 }

@@ -81,6 +81,18 @@ fn commands() -> impl Strategy<Value = Command> {
         (any::<(IpAddr, u32)>(), by()).prop_map(|((address, node), by)| Request::Move { address, node, by }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Pin { addresses: vec![address], node }),
         any::<(IpAddr, u32)>().prop_map(|(address, node)| Request::Unpin { addresses: vec![address], node }),
+        any::<(u32, IpAddr, String)>().prop_map(|(node, address, problem)| Request::DrillFailed {
+            node,
+            address,
+            stage: standin_cluster::DrillStage::Test,
+            problem: standin_cluster::Failure::decode(&problem)
+        }),
+        any::<(u32, IpAddr, bool)>().prop_map(|(node, address, tested)| Request::DrillPassed {
+            node,
+            addresses: vec![address],
+            tested
+        }),
+        any::<(u32, Option<IpAddr>)>().prop_map(|(node, address)| Request::ForgetDrills { node, address }),
         (end(), end()).prop_map(|(server, client)| Request::AddConnection(Connection::new(server, client))),
         any::<IpAddr>().prop_map(|address| Request::Connections { address }),
     ];

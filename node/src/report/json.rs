@@ -8,9 +8,9 @@ use std::ops::Not;
 
 use serde::Serialize;
 use standin_cluster::{
-    AddressStatus, Attribution, BeaconStatus, CheckStatus, ClaimStatus, HeldBack, HostList, HostName,
-    NodeStatus, PathStatus, PendingHook, Private, Problem, Remark, Risk, RouterStatus, Score, ServiceOutage,
-    ServiceStatus, SharedFailure, Status, TimingStatus, Warning,
+    AddressStatus, Attribution, BeaconStatus, CheckStatus, ClaimStatus, DrillStage, FailedDrillStatus,
+    Failure, HeldBack, HostList, HostName, NodeStatus, PathStatus, PendingHook, Private, Problem, Remark,
+    Risk, RouterStatus, Score, ServiceOutage, ServiceStatus, SharedFailure, Status, TimingStatus, Warning,
 };
 
 use super::{Advice, OnDisk, forced_quorum, is_paused, next_steps, nodes, notes, risks, times, warnings};
@@ -164,6 +164,8 @@ struct NodeJson<'a> {
     local_routes: &'a [IpAddr],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     remarks: &'a [Remark],
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    failed_drills: Vec<FailedDrillJson<'a>>,
     #[serde(skip_serializing_if = "Not::not")]
     drain_persists: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -208,11 +210,33 @@ impl<'a> NodeJson<'a> {
             unsafe_files: node.unsafe_files.as_ref(),
             local_routes: &node.local_routes,
             remarks: &node.remarks,
+            failed_drills: node.failed_drills.iter().map(FailedDrillJson::new).collect(),
             drain_persists: node.drain_persists,
             drained_since: node.drained_since_unix_micros.map(times::timestamp_of),
             drained_by: node.drained_by.as_ref(),
             paths: &node.paths,
             address_checks: nodes::address_checks(node).collect(),
+        }
+    }
+}
+
+#[derive(Serialize)]
+struct FailedDrillJson<'a> {
+    address: IpAddr,
+    time: String,
+    seconds_ago: u32,
+    stage: DrillStage,
+    problem: &'a Failure,
+}
+
+impl<'a> FailedDrillJson<'a> {
+    fn new(drill: &'a FailedDrillStatus) -> Self {
+        Self {
+            address: drill.address,
+            time: times::timestamp_of(drill.unix_micros),
+            seconds_ago: drill.seconds_ago,
+            stage: drill.stage,
+            problem: &drill.problem,
         }
     }
 }

@@ -90,6 +90,9 @@ pub(super) fn for_risk(status: &Status, risk: &Risk) -> Option<Step> {
     if let Risk::RouterSilent { node, .. } = risk {
         return Some(Step::CheckRouter { node: *node });
     }
+    if let Risk::FailedDrill { node, .. } = risk {
+        return Some(Step::DrillAgain { node: nodes::short(status, node.number) });
+    }
 
     let Risk::NoRoute { node, addresses, .. } = risk else { return None };
     let first = status.address(*addresses.first()?)?;

@@ -61,6 +61,10 @@ pub(crate) enum Step {
         address: IpAddr,
         standby: Option<String>,
     },
+    /// `node` is as a command line names it.
+    DrillAgain {
+        node: String,
+    },
     DeclareRole {
         check: String,
     },
@@ -137,6 +141,12 @@ impl Step {
                     format!(", or run {}", reader.command(format_args!("move {address} {to}")))
                 });
                 format!("restore the route{or_move}. If this is intended, set `watch-router = false`")
+            }
+            Self::DrillAgain { node } => {
+                format!(
+                    "repair it and drill again, or run {}",
+                    reader.command(format_args!("drill --forget {node}"))
+                )
             }
             Self::DeclareRole { check } => {
                 format!(

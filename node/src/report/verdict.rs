@@ -116,6 +116,9 @@ fn weakness(status: &Status) -> String {
         [] if status.risks().iter().any(|risk| matches!(risk, Risk::FenceFallback { .. })) => {
             "a host has no packet fence".to_owned()
         }
+        [] if status.risks().iter().all(|risk| matches!(risk, Risk::FailedDrill { .. })) => {
+            "a drill has failed".to_owned()
+        }
         [] if status.unavailable().next().is_some() => "there is a risk".to_owned(),
         [] => "the next fault may end that".to_owned(),
         _ => format!("{} of {} nodes have problems", failed.len(), status.nodes.len()),

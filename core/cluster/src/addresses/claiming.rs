@@ -228,7 +228,9 @@ impl Addresses {
 
     /// Whether this node's ranks depend on what its peers report.
     pub(crate) fn follows_peers(&self) -> bool {
-        self.services().awaits_turn() || self.claims.failed().next().is_some()
+        self.services().awaits_turn()
+            || self.claims.failed().next().is_some()
+            || self.failed_drills.follows_peers()
     }
 
     /// How much longer a move of an address may take because of the claims of its group.

@@ -4,6 +4,7 @@
 mod announcement_queue;
 pub(crate) mod claiming;
 mod claims;
+pub(crate) mod failed_drills;
 mod failed_services;
 mod keeping;
 pub(crate) mod kept_sockets;
@@ -29,6 +30,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::{Leases, Member, Mode, Plant};
 
 use self::claims::Claims;
+use self::failed_drills::FailedDrills;
 use self::kept_sockets::{KeptSockets, Return};
 use self::last_holders::LastHolders;
 use self::life_cycle::AddressState;
@@ -61,6 +63,8 @@ pub(crate) struct Addresses {
     unproven: Unproven,
     #[cfg_attr(feature = "serde", serde(default))]
     services: Services,
+    #[cfg_attr(feature = "serde", serde(default))]
+    failed_drills: FailedDrills,
     serials: Serials,
     serial_file: SerialFile,
     #[cfg_attr(feature = "serde", serde(default))]
@@ -107,6 +111,7 @@ impl Addresses {
             local,
             routes: Routes::default(),
             services: Services::new(startup),
+            failed_drills: FailedDrills::new(startup),
             claims: Claims::new(startup.plants),
             unproven: Unproven::default(),
             serials: Serials::new(cx.now, serial_file.stored(), had_stored_list, voters, startup.plants),
@@ -133,6 +138,7 @@ impl Addresses {
         self.claims.configure(cx, &settings.config.addresses, settings.config.claims);
         let counts = self.local.configure(cx, settings);
         self.services.configure(cx, &settings.config, |address| self.local.configured(address).is_some());
+        self.failed_drills.configure(cx, settings);
         self.configure_last_holders(settings);
         (counts, Changed::OFFERS)
     }
@@ -439,6 +445,14 @@ impl Addresses {
 
     pub(crate) const fn services_mut(&mut self) -> &mut Services {
         &mut self.services
+    }
+
+    pub(crate) const fn failed_drills(&self) -> &FailedDrills {
+        &self.failed_drills
+    }
+
+    pub(crate) const fn failed_drills_mut(&mut self) -> &mut FailedDrills {
+        &mut self.failed_drills
     }
 
     pub(crate) const fn serials(&self) -> &Serials {

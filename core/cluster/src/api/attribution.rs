@@ -168,7 +168,8 @@ fn check(text: &str, limit: usize) -> Result<(), UnfitText> {
     }
 }
 
-fn one_line(text: &str, limit: usize) -> Private {
+/// A text as one printable line of at most `limit` characters.
+pub(crate) fn one_line(text: &str, limit: usize) -> Private {
     let kept: String = text.chars().take(limit).collect();
     Private::new(kept.replace(is_unprintable, "\u{fffd}"))
 }

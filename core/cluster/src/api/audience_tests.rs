@@ -14,6 +14,7 @@ use standin_leases::addresses::link_problem::LinkProblem;
 use standin_leases::addresses::service_fault::ServiceFault;
 
 use super::cause::Cause;
+use super::failed_drills::DrillStage;
 use super::problems::{Problem, Warning};
 use super::risks::Risk;
 use super::service_types::MissingService;
@@ -161,6 +162,15 @@ fn private_risks() -> Vec<Risk> {
         is_check: true,
         problem,
     }));
+    for stage in [DrillStage::Takeover, DrillStage::Test] {
+        all.extend(failures().map(|problem| Risk::FailedDrill {
+            node: NODE,
+            addresses: vec![ADDRESS],
+            seconds_ago: 1,
+            stage,
+            problem,
+        }));
+    }
     all
 }
 

@@ -3,7 +3,7 @@
 //! Options that only concern the host (key file, metrics address, status group) stay with the driver.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -237,6 +237,22 @@ impl Config {
             group: one.group.clone(),
         };
         self.addresses.iter().map(preference).collect()
+    }
+
+    /// Those of these addresses that are configured, and the other addresses of their groups.
+    pub(crate) fn with_groups(&self, addresses: impl IntoIterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
+        let named: BTreeSet<IpAddr> = addresses.into_iter().map(|address| address.to_canonical()).collect();
+        if named.is_empty() {
+            return named;
+        }
+
+        let is_named = |entry: &&AddressConfig| named.contains(&entry.address);
+        let groups: BTreeSet<&String> =
+            self.addresses.iter().filter(is_named).filter_map(|entry| entry.group.as_ref()).collect();
+        let is_meant = |entry: &&AddressConfig| {
+            is_named(entry) || entry.group.as_ref().is_some_and(|group| groups.contains(group))
+        };
+        self.addresses.iter().filter(is_meant).map(|entry| entry.address).collect()
     }
 
     /// An address and the others of its group.

@@ -6,7 +6,10 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::failure::Failure;
+
 use super::attribution::Attribution;
+use super::failed_drills::DrillStage;
 use super::host::Connection;
 use super::status::Status;
 
@@ -127,6 +130,37 @@ pub enum Request {
         addresses: Vec<IpAddr>,
         /// The node.
         node: u32,
+    },
+    /// Have a node remember that an address has failed a drill there, which makes it a last resort for the address and its
+    /// group. Like the next two, it is answered when the node has stored that. See [`Status::remembers_drills`].
+    DrillFailed {
+        /// The node.
+        node: u32,
+        /// The address.
+        address: IpAddr,
+        /// What has failed.
+        stage: DrillStage,
+        /// How the test has ended and its last line, or why the takeover has failed.
+        #[cfg_attr(feature = "serde", serde(default))]
+        problem: Failure,
+    },
+    /// Clear the failures that a passed drill of these addresses has disproved on a node.
+    DrillPassed {
+        /// The node.
+        node: u32,
+        /// The addresses. Failed takeovers are cleared for their whole groups.
+        addresses: Vec<IpAddr>,
+        /// A test has passed for each of these addresses, which also clears their failed tests.
+        #[cfg_attr(feature = "serde", serde(default))]
+        tested: bool,
+    },
+    /// Clear the failed drills of a node.
+    ForgetDrills {
+        /// The node.
+        node: u32,
+        /// Only those of this address and its group.
+        #[cfg_attr(feature = "serde", serde(default))]
+        address: Option<IpAddr>,
     },
 }
 

@@ -19,6 +19,7 @@ use super::cause::{Cause, CauseLabel};
 use super::claim_types::ClaimAction;
 use super::config::{Config, Probe};
 use super::control::{Request, RequestId, Response};
+use super::failed_drills::FailedDrill;
 use super::file_findings::FileFindings;
 use super::probe::ProgramProbe;
 use super::responders::Responders;
@@ -241,6 +242,9 @@ pub enum Job {
         /// The digest of its history; none if it is lost, or runs a release that shares none.
         digest: Option<HistoryDigest>,
     },
+    /// Store these atomically and durably for [`Startup::failed_drills`](crate::Startup::failed_drills): [`Done::Written`].
+    /// They have no private text.
+    StoreFailedDrills(Vec<FailedDrill>),
 }
 
 /// A packet of an announcement.

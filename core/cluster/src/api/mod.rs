@@ -8,6 +8,7 @@ pub(crate) mod cause;
 pub(crate) mod claim_types;
 pub(crate) mod config;
 pub(crate) mod control;
+pub(crate) mod failed_drills;
 pub(crate) mod file_findings;
 pub(crate) mod held_back;
 pub(crate) mod hook_types;

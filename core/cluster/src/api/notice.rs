@@ -282,8 +282,8 @@ notices! {
         "this node stays drained {}until {}",
         seconds.map(|seconds| format!("for {} more, or ", rounded_up(seconds))).unwrap_or_default(),
         reader.command("undrain");
-    /// A drain, its end, or the number of a pause cannot be stored. The command is in effect, but a restart
-    /// may undo it. Check whether `/var/lib/standin` is full or read-only, then repeat the command.
+    /// A drain, its end, the number of a pause, or the result of a drill cannot be stored. The command is in effect, but a
+    /// restart may undo it. Check whether `/var/lib/standin` is full or read-only, then repeat the command.
     "state-not-stored" Warn StateNotStored { file: &'static str, error: FileError } [file, error] =>
         "cannot update {}/{file}: {error}", reader.state_directory();
     /// An operator has run `standin force-quorum` on this host. Start the lost hosts while they can reach this one, or
@@ -389,6 +389,14 @@ notices! {
     "promotion-waits" Warn PromotionWaits { addresses: Vec<IpAddr> } [addresses] =>
         "this host hears neither its partner nor its gateway: the hooks that promote {} wait until it hears another host",
         summarise(addresses.iter().copied()).unwrap_or_default();
+    /// An address has failed a drill on this host, which is now a last resort for it. Repair the host and drill again, or run
+    /// `standin drill --forget`.
+    "drill-failed" Info DrillFailed { address: IpAddr } [address] =>
+        "{address} has failed a drill on this host, which is now a last resort for it";
+    /// This host no longer remembers a failed drill, because a later one has passed or an operator has cleared it.
+    "drill-cleared" Info DrillCleared { addresses: Vec<IpAddr>, passed: bool } [addresses] =>
+        "the failed drill of {} is cleared: {}", summarise(addresses.iter().copied()).unwrap_or_default(),
+        if *passed { "a drill has passed on this host" } else { "an operator has asked for that" };
 }
 
 words! {

@@ -14,6 +14,7 @@ use standin_base::private::Private;
 use standin_base::reader::{Audience, Reader};
 
 use super::cause::Cause;
+use super::failed_drills::{self, DrillStage};
 use super::problems::{list_nodes, look_alike, name_nodes};
 use super::router_types::{RouterState, RouterStatus};
 use super::service_types::{Remark, RemarkKind};
@@ -112,6 +113,22 @@ problems! {
             /// How it has failed.
             problem: Failure,
         } => "{}", describe_failed_start(name, *is_check, &[*node], problem, reader);
+        /// An address has failed a drill on a node. That node gets the address only as a last resort, and its clients may
+        /// then get no service.
+        ///
+        /// Repair that host and drill again, or run `standin drill --forget NODE`.
+        "failed_drill" FailedDrill {
+            /// That node.
+            node: NodeName,
+            /// The addresses, the one with the newest failure first. The other fields describe that failure.
+            addresses: Vec<IpAddr>,
+            /// How long ago it was.
+            seconds_ago: u32,
+            /// What has failed.
+            stage: DrillStage,
+            /// How it has failed.
+            problem: Failure,
+        } => "{}", failed_drills::describe_risk(node, addresses, *seconds_ago, *stage, problem, reader);
         /// The processes of a unit have ended, but systemd still calls it active, so its address does not move.
         ///
         /// Restart the unit, and see what `standin check` says about it on that host.
@@ -353,6 +370,7 @@ impl Status {
             }
         }
         risks.extend(self.nodes.iter().flat_map(|node| self.service_risks(node)));
+        risks.extend(self.nodes.iter().filter_map(NodeStatus::drill_risk));
         risks
     }
 

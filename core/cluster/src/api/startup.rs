@@ -12,6 +12,7 @@ use standin_leases::Plants;
 use super::attribution::Attribution;
 use super::beacon_types::BeaconRecord;
 use super::config::{Config, PORT};
+use super::failed_drills::FailedDrill;
 
 /// What a node knows when it starts.
 #[derive(Clone, Debug)]
@@ -57,6 +58,9 @@ pub struct Startup {
     /// What [`Job::StoreFailedStarts`](crate::Job::StoreFailedStarts) has stored.
     #[cfg_attr(feature = "serde", serde(default))]
     pub failed_starts: Vec<String>,
+    /// What [`Job::StoreFailedDrills`](crate::Job::StoreFailedDrills) has stored.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub failed_drills: Vec<FailedDrill>,
     /// Whether a daemon has run [`Job::StoreClusterStarted`](crate::Job::StoreClusterStarted) since the host has booted. None
     /// if the kernel does not identify its boots; then each start of the daemon counts as a boot.
     #[cfg_attr(feature = "serde", serde(default))]
@@ -147,6 +151,7 @@ impl Startup {
             kept_connections: BTreeMap::new(),
             served_until: None,
             failed_starts: Vec::new(),
+            failed_drills: Vec::new(),
             cluster_started: None,
             founders: Vec::new(),
             refuses_fence_fallback: false,

@@ -17,6 +17,7 @@ use super::beacon_types::BeaconStatus;
 use super::cause::{Cause, LastMove};
 use super::claim_types::ClaimStatus;
 use super::config::Fence;
+use super::failed_drills::FailedDrillStatus;
 pub use super::held_back::{HeldBack, SharedFailure};
 use super::hook_types::PendingHook;
 use super::host_name::HostName;
@@ -192,6 +193,9 @@ pub struct NodeStatus {
     /// What it reports of its units and checks, apart from their states.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
     pub remarks: Vec<Remark>,
+    /// The drills that have failed there, the newest first.
+    #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Vec::is_empty"))]
+    pub failed_drills: Vec<FailedDrillStatus>,
     /// The version of its daemon; none if it has not reported one.
     #[cfg_attr(feature = "serde", serde(default, skip_serializing_if = "Option::is_none"))]
     pub version: Option<String>,
@@ -227,6 +231,7 @@ impl NodeStatus {
             unsafe_files: None,
             local_routes: Vec::new(),
             remarks: Vec::new(),
+            failed_drills: Vec::new(),
             version: None,
         }
     }
@@ -561,11 +566,15 @@ impl Status {
         groups
     }
 
-    /// Why a node must not be drained unless that is forced: some address or whole group has no other node.
+    /// Why a node must not be drained unless that is forced: some address or whole group has no other node, or only
+    /// nodes on which it has failed a drill.
     #[must_use]
     pub fn drain_refusal(&self, node: u32) -> Option<String> {
         if let Some(last) = summarise(self.only_on(node)) {
             return Some(format!("no other node can serve {last} now"));
+        }
+        if let Some(doubtful) = summarise(self.only_after_failed_drills(node)) {
+            return Some(format!("{doubtful} could only move to a node on which it has failed a drill"));
         }
         let mut groups = self
             .group_candidates(|one, other| one.eligible.contains(&other) || one.last_resort.contains(&other));

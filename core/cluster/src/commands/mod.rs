@@ -214,6 +214,20 @@ pub(crate) fn check_request(
         {
             overview.quorum.check_has_quorum(overview.peers)
         }
+        Request::DrillFailed { node, .. }
+        | Request::DrillPassed { node, .. }
+        | Request::ForgetDrills { node, .. } => check_remembers_drills(node, overview.peers),
         _ => Ok(()),
     }
+}
+
+/// Release 0.8.0 would ignore the command, and its sender would wait in vain.
+fn check_remembers_drills(node: u32, peers: &Peers) -> Result<(), String> {
+    if let Some((at, peer)) = peers.by_member(Member(node))
+        && peer.up
+        && peer.details.as_ref().is_some_and(|(details, _)| !details.keeps_orders)
+    {
+        return Err(format!("node {node} ({at}) runs release 0.8.0, which remembers no drills"));
+    }
+    Ok(())
 }

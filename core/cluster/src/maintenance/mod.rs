@@ -91,7 +91,12 @@ impl MaintenanceState {
 
                 self.stored_drain.remove(cx);
             }
-            Command::MoveHere { .. } | Command::Pin { .. } | Command::Unpin { .. } => {
+            Command::MoveHere { .. }
+            | Command::Pin { .. }
+            | Command::Unpin { .. }
+            | Command::DrillFailed { .. }
+            | Command::DrillPassed { .. }
+            | Command::ForgetDrills { .. } => {
                 return Changed::NOTHING;
             }
         }

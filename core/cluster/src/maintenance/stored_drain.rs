@@ -25,12 +25,10 @@ use crate::changes::Changed;
 use crate::context::{Context, Purpose};
 use crate::host_facts::HostFacts;
 use crate::quorum::Quorum;
-use crate::stored::Stored;
+use crate::stored::{Stored, WRITE_TIMEOUT};
 use crate::transport::Transport;
 use crate::transport::replies::{Requester, WAITING_MAX};
 
-/// How long a request waits for the disk: less than a node that has forwarded it waits.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A smaller change of the time of day is not worth a write.
 const CLOCK_STEP_MIN: Duration = Duration::from_secs(1);
 

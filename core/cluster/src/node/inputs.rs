@@ -303,6 +303,9 @@ impl Node {
                     &mut self.quorum,
                 ));
             }
+            (Purpose::StoreFailedDrills, Done::Written(result)) => {
+                self.addresses.failed_drills_mut().stored(cx, result, &self.settings, &mut self.transport);
+            }
             (Purpose::StorePauseVersion, Done::Written(result)) => {
                 self.maintenance.pause_version_stored(cx, result);
             }

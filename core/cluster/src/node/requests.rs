@@ -15,6 +15,7 @@ use super::Node;
 use crate::api::attribution::Attribution;
 use crate::api::config::Config;
 use crate::api::control::{Maintenance, Request, RequestId, Response};
+use crate::api::failed_drills::FailedDrill;
 use crate::api::host::Job;
 use crate::api::notice::Notice;
 use crate::api::status::OtherHolder;
@@ -87,6 +88,13 @@ impl Node {
             }
             Request::Pin { addresses, node } => (node, Command::Pin { addresses }, None),
             Request::Unpin { addresses, node } => (node, Command::Unpin { addresses }, None),
+            Request::DrillFailed { node, address, stage, problem } => {
+                (node, Command::DrillFailed { address: address.to_canonical(), stage, problem }, None)
+            }
+            Request::DrillPassed { node, addresses, tested } => {
+                (node, Command::DrillPassed { addresses, tested }, None)
+            }
+            Request::ForgetDrills { node, address } => (node, Command::ForgetDrills { address }, None),
         };
 
         self.commands.attributions.remember(Requester::Client(id), by);
@@ -146,6 +154,23 @@ impl Node {
             Command::MoveHere { address } => self.move_here(cx, requester, address),
             Command::Pin { addresses } => self.pin(cx, requester, &addresses),
             Command::Unpin { addresses } => self.unpin(cx, requester, &addresses),
+            Command::DrillFailed { address, stage, problem } => {
+                let drill =
+                    FailedDrill { address, unix_micros: self.host.unix_micros(cx.now), stage, problem };
+                match self.addresses.failed_drills_mut().record(cx, drill, &self.settings) {
+                    Ok(changed) => self.answer_drill(cx, requester, changed),
+                    Err(refusal) => self.transport.reply(cx, requester, Err(refusal)),
+                }
+            }
+            Command::DrillPassed { addresses, tested } => {
+                let tested = if tested { &addresses[..] } else { &[] };
+                let changed = self.addresses.failed_drills_mut().pass(cx, &addresses, tested, &self.settings);
+                self.answer_drill(cx, requester, changed);
+            }
+            Command::ForgetDrills { address } => {
+                let changed = self.addresses.failed_drills_mut().forget(cx, address, &self.settings);
+                self.answer_drill(cx, requester, changed);
+            }
             Command::Drain { .. } | Command::DrainPersistently | Command::Undrain { .. } => {
                 let by = self.commands.attributions.take(requester);
                 self.changes.record(self.maintenance.change_drain(
@@ -160,9 +185,20 @@ impl Node {
         }
     }
 
+    /// Reports a change of the failed drills, and answers its request once that is stored.
+    fn answer_drill(&mut self, cx: &mut Context<'_>, requester: Requester, changed: Changed) {
+        self.changes.record(changed);
+        self.addresses.failed_drills_mut().answer_once_stored(
+            cx,
+            requester,
+            &self.settings,
+            &mut self.transport,
+        );
+    }
+
     /// Pins only what is assigned to this node: the pin of another address would move that here.
     fn pin(&mut self, cx: &mut Context<'_>, requester: Requester, addresses: &[IpAddr]) {
-        for address in self.settings.with_groups(addresses) {
+        for address in self.settings.config.with_groups(addresses.iter().copied()) {
             if self.quorum.leases().serves(address) && !self.settings.plants.has(Plant::PinIsIgnored) {
                 self.own.pin(address);
             }
@@ -171,7 +207,7 @@ impl Node {
     }
 
     fn unpin(&mut self, cx: &mut Context<'_>, requester: Requester, addresses: &[IpAddr]) {
-        let mut all = self.settings.with_groups(addresses);
+        let mut all = self.settings.config.with_groups(addresses.iter().copied());
         if self.settings.plants.has(Plant::UnpinForgetsTheGroup) {
             all.retain(|address| addresses.contains(address));
         }
@@ -298,6 +334,7 @@ impl Node {
         }
         self.commands.poll_forwarded(cx, &self.settings, &self.peers, &mut self.transport);
         self.maintenance.poll_stored_drain(cx, &self.host, self.settings.reader(), &mut self.transport);
+        self.addresses.failed_drills_mut().poll_requests(cx, &self.settings, &mut self.transport);
         self.poll_reload(cx);
         if self.assignment.poll_rollout(cx.now, &self.settings.config, &self.peers, &self.quorum) {
             self.moves.reloaded(cx.now, &self.settings.config);

@@ -103,6 +103,11 @@ impl Node {
             &self.peers,
             &self.quorum,
         ));
+        self.changes.record(self.addresses.failed_drills_mut().follow(
+            self.quorum.leases(),
+            &self.peers,
+            self.assignment.cluster_started(),
+        ));
         self.report_self(cx);
     }
 

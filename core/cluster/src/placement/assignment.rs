@@ -1,6 +1,8 @@
 //! The leader's part: when addresses are placed again, and the stages of a placement.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
@@ -8,8 +10,10 @@ use standin_leases::addresses::failback::Failback;
 use standin_leases::addresses::placement::Preference;
 use standin_leases::message::Report;
 use standin_leases::node_list::NodeList;
+use standin_leases::ranks::Rank;
 
 use super::balance::spare_impaired_nodes;
+use super::failed_drills::rank_last;
 use super::handovers::{self, Handovers};
 use super::holdings::Holdings;
 use super::outages::Outages;
@@ -77,6 +81,18 @@ pub(crate) struct Inputs<'a> {
     pub(crate) own: &'a Details,
     /// Grows whenever the details of any node have changed.
     pub(crate) revision: u64,
+}
+
+impl Inputs<'_> {
+    /// The addresses that have failed a drill on this node or a peer, with their groups.
+    fn failed_drills_on(&self, member: Member) -> BTreeSet<IpAddr> {
+        let details = match self.peers.by_member(member) {
+            Some((_, peer)) => peer.details.as_ref().map(|(details, _)| details),
+            None => Some(self.own),
+        };
+        let drills = details.into_iter().flat_map(|details| &details.failed_drills.0);
+        self.config.with_groups(drills.map(|drill| drill.address))
+    }
 }
 
 /// How long the first placement of a cluster waits for the leases of nodes that are heard already.
@@ -163,7 +179,13 @@ impl Assignment {
         let leases = quorum.leases();
         let mut delay = config.return_home_after;
         if !self.failback.has_started() && leases.lease_end().is_some() {
-            let have_all_arrived = leases.all_report(now, has_arrived);
+            let knows_failed_drills = peers
+                .iter()
+                .filter_map(|(_, peer)| peer.details.as_ref())
+                .any(|(details, _)| !details.failed_drills.0.is_empty());
+            let have_all_arrived = leases.all_report(now, |report| {
+                has_arrived(report) || (knows_failed_drills && is_healthy_last_resort(report))
+            });
             self.failback.poll_startup(now, have_all_arrived);
             // Not earlier: a rebooted node, too, believes that the cluster is starting until it hears another.
             if have_all_arrived {
@@ -268,6 +290,7 @@ impl Assignment {
             list.get(member).filter(|entry| entry.stays && entry.votes).map(|_| member)
         };
         self.shared.lower_ranks(inputs, &mut offered, last_holder);
+        rank_last(&mut offered, |member| inputs.failed_drills_on(member));
         if inputs.prefers_last_holders && self.shared.next_deadline().is_some() {
             self.outages.count_shared_failures(now, inputs.config, &offered);
         }
@@ -290,6 +313,12 @@ fn has_arrived(report: &Report) -> bool {
     let (state, lists) = (NodeState::decode(report.flags, None), report.lists());
     let is_standby = state.flags.is_empty() && !lists.checks.is_empty();
     report.leased && (state.witness || is_standby || !lists.offers.is_empty())
+}
+
+/// A node on which all addresses have failed a drill offers no more than this, however long the start-up waits.
+fn is_healthy_last_resort(report: &Report) -> bool {
+    let is_healthy = NodeState::decode(report.flags, None).flags.is_empty();
+    report.leased && is_healthy && !report.lists().with_rank(Rank::LastResort).is_empty()
 }
 
 /// Whether a pair's leader, whose report is the last, would give up an address that it can still serve.

@@ -2,6 +2,7 @@
 
 pub(crate) mod assignment;
 mod balance;
+mod failed_drills;
 mod handovers;
 mod holdings;
 mod new_addresses;

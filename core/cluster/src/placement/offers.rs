@@ -10,6 +10,7 @@ use standin_leases::lists::{CheckResults, Lists};
 use standin_leases::ranks::Rank;
 
 use crate::addresses::Addresses;
+use crate::addresses::failed_drills::{RankInputs, has_address};
 use crate::api::node_flags::NodeFlags;
 use crate::api::notice::Notice;
 use crate::beacons::Beacons;
@@ -46,7 +47,7 @@ pub(crate) struct OwnReport {
     results: CheckResults,
     /// The addresses that operators have moved here.
     pinned: BTreeSet<IpAddr>,
-    /// Those that it would offer if their service had not failed here. An operator may move them here all the same.
+    /// Those that it would offer if their service or a drill had not failed here. An operator may move them here all the same.
     #[cfg_attr(feature = "serde", serde(default))]
     movable: BTreeSet<IpAddr>,
     offers_dirty: bool,
@@ -121,7 +122,7 @@ impl OwnReport {
         self.pinned.contains(&address)
     }
 
-    /// Whether only an earlier failure of its service keeps an address from this node's offers.
+    /// Whether only an earlier failure of its service or of a drill keeps an address from this node's offers.
     pub(crate) fn is_movable(&self, address: IpAddr) -> bool {
         self.movable.contains(&address)
     }
@@ -272,6 +273,15 @@ impl OwnReport {
             peers,
             health.criteria(),
         );
+        let drill_inputs = RankInputs {
+            has: &|address| has_address(quorum.leases(), address),
+            pinned: &self.pinned,
+            cluster_started: self.state.cluster_started,
+            peers,
+            criteria: health.criteria(),
+            plants: settings.plants,
+        };
+        self.movable.extend(addresses.withhold_after_drills(&mut lists, &drill_inputs));
         if self.state.stopping && settings.plants.has(Plant::StopReleasesAtOnce) {
             lists = Lists::default();
         } else if self.state.stopping {

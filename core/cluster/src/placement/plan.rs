@@ -11,6 +11,7 @@ use standin_leases::addresses::placement::manual_moves;
 use standin_leases::message::{Lists, Report};
 use standin_leases::ranks::Rank;
 
+use super::failed_drills::rank_last;
 use super::new_addresses::place_around_others;
 use super::rules::{Candidates, Rules, placed_on};
 use super::shared_failures::SharedFailures;
@@ -28,8 +29,12 @@ pub fn plan(config: &Config, status: &Status) -> BTreeMap<IpAddr, Option<IpAddr>
     let criteria = Criteria::of(config);
     // The nodes' numbers break ties, and need not follow the order of the file.
     let nodes = config.nodes.iter().filter_map(running);
-    let reports: Vec<_> =
+    let mut reports: Vec<_> =
         nodes.clone().map(|node| (Member(node.number), report(config, &criteria, status, node))).collect();
+    rank_last(&mut reports, |Member(number)| {
+        let drills = status.node(number).into_iter().flat_map(|node| &node.failed_drills);
+        config.with_groups(drills.map(|drill| drill.address))
+    });
     let rules = Rules {
         preferences: &config.preferences(),
         criteria: &criteria,
@@ -159,6 +164,17 @@ fn report(config: &Config, criteria: &Criteria, status: &Status, node: &NodeStat
     let checks = criteria.results(|name| Some(!is_down(name)));
     let mut lists = Lists { holds, wants, checks, ..Lists::from_ranks(ranks.into_iter()) };
     criteria.restrict(&mut lists, |_| true);
+
+    // A node that is eligible despite a failed drill has the address, or is the best host that is left.
+    let failed = node.failed_drills.iter().map(|drill| drill.address);
+    let is_offered = |address: &IpAddr| {
+        status.address(*address).is_some_and(|entry| entry.eligible.contains(&node.number))
+    };
+    let withheld = config.with_groups(failed.filter(|address| !is_offered(address)));
+    lists.lower(Rank::LastResort, |lists, address| {
+        withheld.contains(&address) && !lists.holds.contains(&address)
+    });
+
     Report { leased: true, lists: Some(Arc::new(lists)), ..Report::default() }
 }
 
@@ -168,6 +184,7 @@ mod tests {
 
     use super::*;
     use crate::api::config::{AddressConfig, CheckConfig, Probe};
+    use crate::api::failed_drills::{DrillStage, FailedDrill};
     use crate::api::held_back::{HeldBack, SharedFailure};
     use crate::api::service_types::{ServiceState, ServiceStatus};
 
@@ -284,5 +301,51 @@ mod tests {
         assert!(plan(&config, &status).into_values().all(|to| to.is_some_and(|to| to != node(0))));
         config.witnesses = vec![node(1), node(2)];
         assert!(plan(&config, &status).into_values().eq([Some(node(0)); 4]));
+    }
+
+    /// Address 0 prefers node 1, on which it has failed a drill.
+    fn cluster_after_a_failed_drill() -> (Config, Status) {
+        let (mut config, mut status) = cluster();
+        config.return_home = true;
+        config.addresses[0].prefer = vec![node(1), node(0)];
+
+        let problem = standin_base::failure::Failure::default();
+        let drill = FailedDrill { address: floating(0), unix_micros: 0, stage: DrillStage::Test, problem };
+        status.nodes[1].failed_drills.push(drill.status(0));
+        status.addresses[0].eligible = vec![0, 2];
+        status.addresses[0].last_resort = vec![1];
+        (config, status)
+    }
+
+    #[test]
+    fn a_node_with_a_failed_drill_gets_the_address_only_if_no_other_can() {
+        let (mut config, status) = cluster_after_a_failed_drill();
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
+
+        config.addresses[0].nodes = vec![node(1)];
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(1)));
+    }
+
+    #[test]
+    fn a_failed_drill_counts_for_an_address_that_joins_its_group() {
+        let (mut config, status) = cluster_after_a_failed_drill();
+        config.addresses.push(AddressConfig::new(floating(3), 24, Vec::new()));
+        for index in [0, 3] {
+            config.addresses[index].group = Some("web".into());
+        }
+
+        let criteria = Criteria::of(&config);
+        let report = report(&config, &criteria, &status, &status.nodes[1]);
+
+        assert_eq!(report.lists().rank(floating(3)), Rank::LastResort);
+    }
+
+    #[test]
+    fn a_failure_on_all_nodes_causes_no_failback_to_one_with_a_failed_drill() {
+        let (config, mut status) = cluster_after_a_failed_drill();
+        status.addresses[0].eligible.clear();
+        status.addresses[0].last_resort = vec![0, 1, 2];
+
+        assert_eq!(plan(&config, &status)[&floating(0)], Some(node(0)));
     }
 }

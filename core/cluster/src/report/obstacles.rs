@@ -88,7 +88,10 @@ impl Overview<'_> {
             None if view.lists.rank(address) == Rank::LastResort && self.awaits_retry(&view, address) => {
                 return self.failed_service(&view, address).map(|check| Obstacle::CheckDown { check });
             }
-            None if view.lists.offers.contains(&address) => {
+            // A failed drill lowers a rank only after the address has left, and so is not the cause.
+            None if view.lists.offers.contains(&address)
+                || self.is_last_resort_after_drill(&view, address) =>
+            {
                 return self.lower_score(&view, address).or(claim);
             }
             // An address that a reload has removed is no longer offered either.
@@ -115,6 +118,16 @@ impl Overview<'_> {
     fn awaits_retry(&self, view: &View<'_>, address: IpAddr) -> bool {
         view.details()
             .is_some_and(|it| self.addresses.services().retries_of(address, &it.retries).next().is_some())
+    }
+
+    fn is_last_resort_after_drill(&self, view: &View<'_>, address: IpAddr) -> bool {
+        let group_of = |address| self.settings.address_of(view.name.address, address)?.group.as_ref();
+        let group = group_of(address);
+        let concerns_it =
+            |failed: IpAddr| failed == address || (group.is_some() && group_of(failed) == group);
+
+        view.lists.rank(address) == Rank::LastResort
+            && view.failed_drills().iter().any(|drill| concerns_it(drill.address))
     }
 
     /// Whether another node takes an address from this one by its score.

@@ -10,7 +10,7 @@ use crate::api::node_flags::NodeFlags;
 use crate::health::checks::Health;
 use crate::transport::Transport;
 use crate::transport::heartbeat::NodeState;
-use crate::transport::wire::Details;
+use crate::transport::wire::{Details, LastList};
 
 impl Overview<'_> {
     /// This node's state, as its heartbeats are to report it.
@@ -61,6 +61,7 @@ impl Overview<'_> {
             services: self.addresses.services().statuses().into(),
             retries: self.addresses.services().retries(),
             remarks: self.health.checks().remarks().chain(self.addresses.services().remarks()).collect(),
+            failed_drills: LastList(self.addresses.failed_drills().all().into()),
             version: self.settings.version.clone(),
             last_stall: self.pace.last_stall(),
             timing_misfit: self.pace.misfit(),

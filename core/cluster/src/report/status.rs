@@ -28,7 +28,12 @@ impl Overview<'_> {
         let count =
             |view: &View<'_>| view.details().map_or(addresses.len(), |details| details.addresses as usize);
         let most = views.iter().map(count).max().unwrap_or_default().min(addresses.len());
-        let mut nodes: Vec<NodeStatus> = views.iter().map(|view| view.status(now, most)).collect();
+        let time_of_day = self.host.unix_micros(now);
+        let node_status = |view: &View<'_>| NodeStatus {
+            failed_drills: view.failed_drills().iter().map(|drill| drill.status(time_of_day)).collect(),
+            ..view.status(now, most)
+        };
+        let mut nodes: Vec<NodeStatus> = views.iter().map(node_status).collect();
         for (address, peer) in self.peers.iter().filter(|(_, peer)| !peer.up) {
             let problem = match peer.has_other_list(now) {
                 _ if peer.is_reported_obsolete => Problem::ObsoleteVersion,

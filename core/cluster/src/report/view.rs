@@ -15,6 +15,7 @@ use standin_leases::message::Report;
 use super::Overview;
 use crate::api::attribution::Attribution;
 use crate::api::control::Maintenance;
+use crate::api::failed_drills::FailedDrill;
 use crate::api::node_flags::NodeFlags;
 use crate::api::service_types::RemarkKind;
 use crate::api::status::{CheckStatus, NodeName, NodeStatus, Problem};
@@ -70,6 +71,10 @@ impl<'a> View<'a> {
     pub(super) fn cannot_run(&self, check: &str) -> bool {
         let mut remarks = self.details().into_iter().flat_map(|details| &details.remarks);
         remarks.any(|one| one.kind == RemarkKind::CannotRun && one.name == check)
+    }
+
+    pub(super) fn failed_drills(&self) -> &'a [FailedDrill] {
+        self.details().map_or(&[], |details| &details.failed_drills.0)
     }
 
     fn drained_by(&self) -> Option<&'a Attribution> {

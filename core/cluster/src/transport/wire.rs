@@ -34,12 +34,13 @@
 //! | list, text | u32 count, then the items, or the bytes in UTF-8. The receiver replaces control characters in text |
 //! | record | u32 length, then the fields; further fields are ignored |
 //! | ADDRESS, ENDPOINT | flag: IPv6, then 4 or 16 bytes; an endpoint adds a u16 port |
-//! | COMMAND | u8 1 (drain): STATE, optional u32 seconds; 2 (undrain): STATE; 3 (move here): ADDRESS; 10 (drain persistently); 11 (pin) and 12 (unpin): list of ADDRESS |
+//! | COMMAND | u8 1 (drain): STATE, optional u32 seconds; 2 (undrain): STATE; 3 (move here): ADDRESS; 10 (drain persistently); 11 (pin) and 12 (unpin): list of ADDRESS; 13 (drill failed): ADDRESS, STAGE, text: the problem; 14 (drill passed): list of ADDRESS, flag: with a test; 15 (forget drills): optional ADDRESS |
 //! | BY | a record: text: the user; text: the reason; flag: a drill. The receiver cuts the texts to 64 and 200 characters |
 //! | LIST | a record: floating ADDRESS, ADDRESS of the node that has held it, u64 serial. A node begins a new list each time it acquires the address |
 //! | CLIENT | a record: its ADDRESS, u16 its port, u16 the server's port |
 //! | STATE | u8 1 (drained), 2 (stopped) or 3 (banned) |
-//! | DETAILS | a record with the state of the sender's checks, interfaces, fence, claims, units and hooks. The table `layouts!` below lists its fields in order |
+//! | STAGE | u8 1 (takeover) or 2 (test) |
+//! | DETAILS | a record with the state of the sender's checks, interfaces, fence, claims, units and hooks. The table `layouts!` below lists its fields in order. The last, a list of failed drills, is left out if it is empty |
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -57,6 +58,7 @@ use super::orders::{MoveOrder, Orders, PauseOrder};
 use crate::api::attribution::Attribution;
 use crate::api::config::Fence;
 use crate::api::control::Maintenance;
+use crate::api::failed_drills::{DrillStage, FailedDrill};
 use crate::api::host::Connection;
 use crate::api::host::FailedHook;
 use crate::api::level::Level;
@@ -181,7 +183,15 @@ pub(crate) struct Details {
     /// The status shows these instead of `other_holders`, which include proxies. Release 0.8.0 leaves this out.
     #[cfg_attr(feature = "serde", serde(default))]
     pub(crate) responders: Option<Responders>,
+    /// The newest first.
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) failed_drills: LastList,
 }
+
+/// The list at the end of the details, which takes no bytes while it is empty. It must become a `Vec` when a field is appended.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct LastList(pub(crate) Vec<FailedDrill>);
 
 /// In a snapshot of release 0.8.0. Otherwise a replay would find the node's own details changed, and send them.
 #[cfg(feature = "serde")]
@@ -296,6 +306,18 @@ pub(crate) enum Command {
     },
     Unpin {
         addresses: Vec<IpAddr>,
+    },
+    DrillFailed {
+        address: IpAddr,
+        stage: DrillStage,
+        problem: Failure,
+    },
+    DrillPassed {
+        addresses: Vec<IpAddr>,
+        tested: bool,
+    },
+    ForgetDrills {
+        address: Option<IpAddr>,
     },
 }
 
@@ -441,7 +463,8 @@ layouts! {
         + timing_misfit + blocked_streams + shared_checks + links + redials + services + failed_hook + lacks_guard
         + unplaced + readded + cannot_restart + withdrawn + retries + remarks + last_stall + version + cannot_store
         + recorder_stopped + router_watch + local_routes + endpoint_failure + doubted_claims + unknown_verifies
-        + orders + keeps_orders + verdict + history + responders }
+        + orders + keeps_orders + verdict + history + responders + failed_drills }
+    FailedDrill { address, unix_micros, stage, problem }
     VerdictReport { level, kinds, has_quorum, goes_last, owes_outage, seen_outage, stamp }
     SeenOutage { micros, is_partial }
     VerdictStamp { version, by, level, kinds }
@@ -498,6 +521,9 @@ variants! {
     10 => DrainPersistently {};
     11 => Pin { addresses };
     12 => Unpin { addresses };
+    13 => DrillFailed { address, stage, problem };
+    14 => DrillPassed { addresses, tested };
+    15 => ForgetDrills { address };
 }
 
 variants! {
@@ -530,7 +556,7 @@ variants! {
     4 => PartFailed {};
 }
 
-numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le }
+numbers! { in OnStream; u8: u8, u16: u16_le, u32: u32_le, u64: u64_le, i64: i64_le }
 
 impl Form<bool> for OnStream {
     fn put(&self, out: &mut Writer<'_>, value: &bool) {
@@ -614,6 +640,32 @@ impl Form<Level> for OnStream {
             6 => Level::Outage,
             _ => Level::Healthy,
         })
+    }
+}
+
+/// A stage of a later release counts as a test, and does not cost the rest of the message.
+impl Form<DrillStage> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, stage: &DrillStage) {
+        out.u8(match stage {
+            DrillStage::Takeover => 1,
+            DrillStage::Test => 2,
+        });
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<DrillStage, DecodeError> {
+        Ok(if from.u8()? == 1 { DrillStage::Takeover } else { DrillStage::Test })
+    }
+}
+
+impl Form<LastList> for OnStream {
+    fn put(&self, out: &mut Writer<'_>, LastList(drills): &LastList) {
+        if !drills.is_empty() {
+            self.put(out, drills);
+        }
+    }
+
+    fn take(&self, from: &mut Reader<'_>) -> Result<LastList, DecodeError> {
+        Form::<Vec<FailedDrill>>::take(self, from).map(LastList)
     }
 }
 

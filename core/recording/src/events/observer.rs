@@ -174,6 +174,9 @@ fn of_input(at: u64, input: &Input<'_, Daemon>, cluster: &Cluster) -> Option<Eve
                 | Request::Undrain { node, .. }
                 | Request::Pin { node, .. }
                 | Request::Unpin { node, .. }
+                | Request::DrillFailed { node, .. }
+                | Request::DrillPassed { node, .. }
+                | Request::ForgetDrills { node, .. }
                 | Request::Move { node, .. } => {
                     cluster.status(Instant(at)).node(*node).map(|node| node.address)
                 }

@@ -319,7 +319,8 @@ impl<E: Extension> HostOps<E::Machine> for ClusterHostOps<E> {
             }
             Job::StoreKeptConnections(all) => self.work.kept_connections = all,
             Job::StoreServedUntil(until) => self.work.served_until = Some(until),
-            Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store(lines)),
+            Job::StoreFailedStarts(lines) => self.spawn(job, failed_starts::store_starts(lines)),
+            Job::StoreFailedDrills(drills) => self.spawn(job, failed_starts::store_drills(drills)),
             Job::StoreBeaconRecord(record) => self.spawn(job, beacon_record::store(&record)),
             Job::StoreLastHeld(addresses) => last_held::store(addresses),
             Job::StoreClusterStarted => self.spawn(job, started_mark::store()),

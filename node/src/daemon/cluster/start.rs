@@ -119,7 +119,9 @@ fn start(
     maintenance_files::read(&mut startup);
     startup.kept_connections = kept_connections::take();
     startup.served_until = served_until::take();
-    startup.failed_starts = failed_starts::read();
+    let failures = failed_starts::read();
+    startup.failed_starts = failures.starts;
+    startup.failed_drills = failures.drills;
     startup.beacon_record = Some(beacon_record::read());
     startup.last_held = last_held::read();
     startup.cluster_started = started_mark::read();

@@ -143,6 +143,45 @@ fn responders_round_trip() {
     assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
 }
 
+fn failed_drill(address: IpAddr) -> FailedDrill {
+    let problem = Failure::decode("exited with status 255");
+    FailedDrill { address, unix_micros: -5, stage: DrillStage::Test, problem }
+}
+
+#[test]
+fn failed_drills_only_follow_the_released_details() {
+    let failed_drills = LastList([failed_drill([192, 0, 2, 10].into())].into());
+    let [released, grown] = [Details::default(), Details { failed_drills, ..Details::default() }]
+        .map(|details| Message::Details { details: details.into() });
+
+    let fields = Frames::HEAD + 5;
+    assert!(frame(&grown)[fields..].starts_with(&frame(&released)[fields..]));
+    assert_eq!(Message::decode(&frame(&grown)), Ok(Some(grown)));
+}
+
+#[test]
+fn a_failed_drill_of_every_address_fits_into_a_frame() {
+    let drill = failed_drill("2001:db8::10".parse().unwrap());
+    let failed_drills = LastList(alloc::vec![drill; standin_leases::lists::SERVED_MAX]);
+    let message = Message::Details { details: Details { failed_drills, ..Details::default() }.into() };
+
+    assert!(frame(&message).len() < Frames::CEILING / 10);
+}
+
+#[test]
+fn the_commands_of_drills_round_trip() {
+    let address = IpAddr::from([192, 0, 2, 10]);
+    for command in [
+        Command::DrillFailed { address, stage: DrillStage::Takeover, problem: Failure::private("refused") },
+        Command::DrillPassed { addresses: [address].into(), tested: true },
+        Command::ForgetDrills { address: Some(address) },
+    ] {
+        let message = Message::Command { id: 1, command, expires: 5, by: None };
+
+        assert_eq!(Message::decode(&frame(&message)), Ok(Some(message)));
+    }
+}
+
 #[test]
 fn messages_round_trip_and_may_grow() {
     let addresses = || Vec::from([IpAddr::from([192, 0, 2, 10])]);

@@ -52,7 +52,10 @@ impl Backend for Ctdb {
             | Request::Resume
             | Request::DrainPersistently { .. }
             | Request::Pin { .. }
-            | Request::Unpin { .. } => Some("that needs a standind with a standin.toml".to_owned()),
+            | Request::Unpin { .. }
+            | Request::DrillFailed { .. }
+            | Request::DrillPassed { .. }
+            | Request::ForgetDrills { .. } => Some("that needs a standind with a standin.toml".to_owned()),
             Request::Drain { .. }
             | Request::Undrain { .. }
             | Request::Reload

@@ -1,6 +1,6 @@
 //! The page's table of addresses. Addresses with the same state and history share a row.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use standin_cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
@@ -13,6 +13,9 @@ use crate::report::{Tone, nodes};
 
 /// The browser shows so many rows. With more, addresses that differ only in their description share a row too.
 pub(super) const SHOWN: usize = 50;
+
+/// By node, the addresses that have failed a drill there, with their groups.
+type FailedDrills = BTreeMap<u32, BTreeSet<IpAddr>>;
 
 pub(super) struct Row {
     pub(super) addresses: Vec<IpAddr>,
@@ -37,8 +40,10 @@ pub(super) struct State {
 /// The worst first, and otherwise in the order of their addresses.
 pub(super) fn rows(status: &Status, past: &Past) -> Vec<Row> {
     let groups = eligible_for_groups(status);
+    let drills: FailedDrills =
+        status.nodes.iter().map(|node| (node.number, status.addresses_with_failed_drill(node))).collect();
     let mut states: Vec<_> =
-        status.addresses.iter().map(|one| (one.address, state(status, one, &groups))).collect();
+        status.addresses.iter().map(|one| (one.address, state(status, one, &groups, &drills))).collect();
     let merge = |states: &[(IpAddr, State)]| {
         let mut rows = BTreeMap::<_, Vec<usize>>::new();
         for (at, (address, state)) in states.iter().enumerate() {
@@ -84,13 +89,18 @@ pub(super) fn present(status: &Status, address: &AddressStatus) -> Present {
     }
 }
 
-fn state(status: &Status, one: &AddressStatus, groups: &BTreeMap<&String, Vec<u32>>) -> State {
+fn state(
+    status: &Status,
+    one: &AddressStatus,
+    groups: &BTreeMap<&String, Vec<u32>>,
+    drills: &FailedDrills,
+) -> State {
     let present = present(status, one);
     let of_group = one.group.as_ref().and_then(|group| groups.get(group));
     let (mut standbys, mut obstacles) = (Vec::new(), Vec::new());
     for node in status.nodes.iter().filter(|node| !node.witness && Some(node.number) != one.assigned_to()) {
         if !one.eligible.contains(&node.number) {
-            obstacles.push((node.number, obstacle(status, one, node)));
+            obstacles.push((node.number, obstacle(status, one, node, drills)));
         } else if of_group.is_some_and(|nodes| !nodes.contains(&node.number)) {
             obstacles.push((node.number, "cannot serve the whole group".into()));
         } else {
@@ -124,7 +134,7 @@ fn problem(status: &Status, one: &AddressStatus) -> Option<String> {
 }
 
 /// Why a node that is not eligible cannot take an address over, in a few words. The findings have the whole sentence.
-fn obstacle(status: &Status, one: &AddressStatus, node: &NodeStatus) -> String {
+fn obstacle(status: &Status, one: &AddressStatus, node: &NodeStatus, drills: &FailedDrills) -> String {
     let down = node
         .checks
         .iter()
@@ -146,6 +156,9 @@ fn obstacle(status: &Status, one: &AddressStatus, node: &NodeStatus) -> String {
             None => format!("{} has no link", link.name),
         })
     };
+    let has_failed_drill = drills.get(&node.number).is_some_and(|failed| failed.contains(&one.address));
+    let cause = cause.or_else(|| has_failed_drill.then(|| "it has failed a drill".into()));
+
     match (cause, one.last_resort.contains(&node.number)) {
         (Some(cause), true) => format!("only as a last resort, {cause}"),
         (None, true) => "only as a last resort".into(),

@@ -447,6 +447,9 @@ fn status_with_secrets() -> Status {
         { "name": "web.service", "is_check": false, "kind": "failed-start", "detail": "SECRET" },
         { "name": "db", "is_check": true, "kind": "cannot-run", "detail": "SECRET" },
     ]);
+    node["failed_drills"] = json!([
+        { "address": ADDRESS, "unix_micros": 1, "seconds_ago": 1, "stage": "test", "problem": FAILURE },
+    ]);
     for field in ["fence_fallback", "cannot_restart", "cannot_store", "recorder_stopped", "unsafe_files"] {
         node[field] = json!("/SECRET: denied");
     }

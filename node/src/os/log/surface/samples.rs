@@ -73,7 +73,7 @@ enums! {
         GrantLimitNotStored { error }, PartnerServes { at }, Yielding { addresses, at }, OtherCluster { addresses, at },
         PermitRefused { addresses, at }, PermitLost { addresses }, StopEndsQuorum { left, voters },
         NoRoute { addresses }, RouterSilent { addresses }, RouterRiskEnded { addresses }, FoundingWaits { nodes },
-        PromotionWaits { addresses };
+        PromotionWaits { addresses }, DrillFailed { address }, DrillCleared { addresses, passed };
     cluster::Fence => Packets, Guard, Kernel;
     cluster::FlagsCause => Monitor, Ban, BanEnd, Itself, Told(what);
     cluster::RequestOrigin => Client, Node(what);
