@@ -8,6 +8,7 @@
 //! | `toml` | `# In /etc/standin/standin.toml` | these options and sections replace those of the same name |
 //! | `conf` | `# NAME` | a file in the working directory; with an absolute path, on all hosts |
 //! | `sh` | `# On every host`, `# On any host`, `# On 10.0.0.1 and 10.0.0.2` | commands that must succeed there |
+//! | `sh` | `# On your machine` | the same on the last host, which the test keeps out of the cluster |
 //! | `text`, directly after `sh` | | lines that those commands must show on a terminal of 80 columns; `…` is any text |
 //! | `terminal`, directly after `sh` | | the same, whatever the numbers and the nodes' roles are |
 //!
@@ -46,6 +47,8 @@ use crate::{LIMIT, STANDIN, hosts, shell};
 
 const FILE: &str = "/etc/standin/standin.toml";
 const WITHOUT_SSH: &str = "guides/without-ssh.md";
+/// How the guides' commands begin on the reader's own machine.
+const REMOTE: &str = "standin --host admin@10.0.0.1";
 
 /// Gives a host the manual's addresses and a private `/etc`. Its `/etc/standin` is where `scp` and `ssh` can reach it.
 const PREPARE: &str = r#"set -e
@@ -113,7 +116,7 @@ esac
 
 #[test]
 fn getting_started_and_troubleshooting() {
-    let Some(mut reader) = Reader::new("guide-start", 3) else { return };
+    let Some(mut reader) = Reader::new("guide-start", 4) else { return };
     reader.follow("getting-started.md");
     reader.wait_until_healthy();
     reader.assert_no_warnings();
@@ -395,10 +398,16 @@ impl Reader {
 
     /// Both outputs are compared after `normalised`.
     fn run_with(&self, block: &str, expected: Option<&str>, normalised: fn(&str) -> String) {
-        let confirmed = block.replace("standin apply", "standin apply --yes");
-        if confirmed != block {
+        let own_machine = self.bed.len() - 1;
+        if block.contains(REMOTE) {
+            self.start_sshd(0..own_machine);
+        } else if block.contains("standin apply") {
             self.start_sshd(1..self.bed.len());
         }
+
+        let confirmed = block
+            .replace("standin apply", "standin apply --yes")
+            .replace(&format!("{REMOTE} apply"), &format!("{REMOTE} apply --yes"));
         let block = confirmed.as_str();
         let place = block.lines().next().and_then(|first| first.strip_prefix("# On "));
         let place = place.unwrap_or_else(|| panic!("expected `# On HOSTS` as the first line of:\n{block}"));
@@ -407,6 +416,7 @@ impl Reader {
             match place.split(',').next() {
                 Some("every host") => self.file.contains(&format!("\"{address}\"")),
                 Some("any host") => *host == 0,
+                Some("your machine") => *host == own_machine,
                 _ => place.contains(&address),
             }
         };

@@ -16,7 +16,7 @@ while True:
 const CLIENT: &str = r#"[ "$1" != -G ] || exit 0
 exec python3 -c 'import os, select, socket, sys
 try:
-    server = socket.create_connection((sys.argv[-2], 22))
+    server = socket.create_connection((sys.argv[-2].rpartition("@")[2], 22))
 except OSError:
     sys.exit(255)
 server.sendall(sys.argv[-1].encode() + b"\0")
@@ -27,8 +27,7 @@ while data := os.read(source := select.select(ends, [], [])[0][0], 4096):
 impl Reader {
     /// Lets `ssh` reach these hosts.
     pub(super) fn start_sshd(&self, hosts: impl IntoIterator<Item = usize>) {
-        // The host itself plays the client's machine of "Getting started".
-        self.substitute("ssh", &format!("if [ \"$1\" = office ]; then shift; exec \"$@\"; fi\n{CLIENT}"));
+        self.substitute("ssh", CLIENT);
         self.substitute("sshd", &format!("exec python3 -c '{SERVER}' \"$1\""));
         for host in hosts {
             self.spawn(host, "sshd", &format!("sshd 10.0.0.{}", host + 1));

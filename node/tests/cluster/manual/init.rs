@@ -1,4 +1,4 @@
-//! `standin init` on fresh hosts, with the commands that it prints.
+//! Fresh hosts: the commands of the README, and those that `standin init` prints.
 
 use std::fs;
 
@@ -11,15 +11,17 @@ const TEMPLATE: &str = "# The options of standin.\n\n#nodes = []\n#timing = \"no
 
 #[test]
 fn the_readme_sets_up_a_cluster_without_a_warning() {
-    let Some(reader) = Reader::new("init-readme", 3) else { return };
-    reader.substitute("sudo", "exec \"$@\"");
-    reader.start_sshd([1, 2]);
+    const OWN_MACHINE: usize = 3;
+
+    let Some(reader) = Reader::new("init-readme", 4) else { return };
+    reader.start_sshd(0..OWN_MACHINE);
     let readme = page("../README.md");
     let blocks = blocks(&readme);
     let block = |words: &str| blocks.iter().find(|(_, text)| text.contains(words)).expect(words).1;
 
-    let commands = block("standin init").replace("standin apply", "standin apply --yes");
-    let output = reader.on(0, &format!("exec 2>&1\n{commands}"));
+    reader.on(OWN_MACHINE, &format!("cat >standin.toml <<END\n{}END", block("[[address]]")));
+    let commands = block(" apply ").replace(" apply ", " apply --yes ");
+    let output = reader.on(OWN_MACHINE, &format!("exec 2>&1\n{commands}"));
     assert!(!output.to_lowercase().contains("warning"), "{output}");
     let file = reader.on(2, &format!("cat {FILE}"));
     assert!(prints(&file, block("[[address]]")), "{file}");

@@ -40,12 +40,8 @@ fn slow_a_download_survives_moves_a_power_loss_and_a_pulled_uplink() {
     // The client runs the drill's test.
     reader.spawn(SERVER, "web", "python3 -m http.server --bind 198.51.100.4 8080");
     reader.on(SERVER, "until ss -ltn | grep -q :8080; do sleep 0.1; done");
-    let test = "curl -fsS --max-time 2 -o /dev/null http://198.51.100.4:8080/";
-    // The substitute for ssh ends with its input, and passes no exit status on.
-    let on_client =
-        format!(r#"sleep 1 | ssh 10.0.0.3 "no_proxy=198.51.100.4 {test} && echo served" | grep served"#);
-    reader
-        .follow_text(&section(GUIDE, "3. Try a failover").replace(&format!("ssh office {test}"), &on_client));
+    let on_client = "# On 10.0.0.3\nexport no_proxy=198.51.100.4";
+    reader.follow_text(&section(GUIDE, "3. Try a failover").replace("# On your machine", on_client));
     download.assert_continues();
 
     // The download now depends on a router that has only inherited it. That one must pass it on to its rebooted partner.
