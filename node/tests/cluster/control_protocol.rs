@@ -52,6 +52,11 @@ impl Connection {
     }
 }
 
+/// Sends one request to a node as root, and returns the response.
+pub(crate) fn ask(bed: &Testbed, node: usize, request: Value) -> Value {
+    Connection::open(bed, node, SOCKET).ask(request)
+}
+
 fn all_served_without(status: &Value, node: usize) -> bool {
     status["addresses"].as_array().unwrap().iter().all(|one| one["node"].is_u64() && one["node"] != node)
 }

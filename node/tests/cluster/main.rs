@@ -45,6 +45,7 @@ mod private_text;
 mod promotions;
 mod proxy_arp;
 mod reload;
+mod remembered_drills;
 mod resets;
 mod router_check;
 mod router_watch;

@@ -1,6 +1,7 @@
 //! This daemon beside that of 0.8.0, which `cargo xtask releases` builds.
 
 mod ctdb_mode;
+mod failed_drills;
 mod rolling;
 
 use std::path::PathBuf;
