@@ -1,6 +1,6 @@
 //! `standin --host NODE apply`, as a user who is not root, with a substitute for ssh. The last host is the workstation.
 
-use standin_testbed::CommandOutput;
+use standin_testbed::{CommandOutput, Program};
 
 use super::{FILE, Reader};
 use crate::STANDIN;
@@ -280,4 +280,27 @@ setsid standind --instance web --config </dev/null >/run/instance.log 2>&1 &"#,
         r#"cd repo; echo true >hook; printf '[commands]\nstart = "/etc/standin/hook"\n' >>standin.toml"#,
     );
     site.assert_refuses(through_witness, 78, "repo/hook would not be deployed");
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_only_the_named_node_must_be_later_than_0_8_0() {
+    let Some(site) = Site::founded("apply-remote-old", 2) else { return };
+    let Program::Standind { path, .. } = crate::upgrade::release() else { panic!("0.8.0 has standind") };
+    let old = path.with_file_name("standin");
+    site.reader.on(1, "touch /run/is-old");
+    site.reader.substitute(
+        "standin",
+        &format!(r#"[ -e /run/is-old ] || exec {STANDIN} "$@"; exec {} "$@""#, old.display()),
+    );
+
+    site.assert_refuses(&DEPLOY.replace("10.0.0.1", "10.0.0.2"), 1, "too old for `--host`");
+    site.run(&format!("mkdir repo/standin.d; echo '# new' >repo/standin.d/a.toml; {DEPLOY}"));
+    assert_eq!(site.files(1), site.files(0));
+    assert_eq!(site.reader.on(1, "stat -c %a /etc/standin/standin.d/a.toml"), "600\n");
+
+    // The other direction.
+    site.reader.on(site.workstation, "cp /run/programs/connect /run/shared/ssh");
+    site.reader.on(1, &format!("echo '# by 0.8.0' >>{FILE}; standin apply --yes"));
+    assert_eq!(site.files(0), site.files(1));
 }
