@@ -119,5 +119,9 @@ pub(super) const UNPIN: &str = "Examples:
 pub(super) const DRILL: &str = "Examples:
   # Show what a drill would do
   standin drill --dry-run
-  # Try each host with a client on another machine
-  standin drill --test 'ssh office curl -fs http://$STANDIN_ADDRESS_IN_URL'";
+  # Try each host, with your own machine as the client
+  standin --host web1 drill --test 'curl -fsS http://$STANDIN_ADDRESS/'
+  # On a node, with a client on another machine
+  standin drill --test 'ssh office curl -fs http://$STANDIN_ADDRESS_IN_URL'
+  # Clear the failed drills of web2 without a new one
+  standin drill --forget web2";

@@ -245,7 +245,7 @@ enum Command {
     Drill(drill::Drill),
     /// Make the moves of `standin drill` for a user who is not root
     #[command(hide = true)]
-    DrillHost,
+    DrillHost(drill::DrillHost),
 }
 
 /// Reads an address as the configuration file has it. The prefix length is optional, and is ignored.
@@ -314,6 +314,10 @@ const fn only_prints(command: &Command) -> bool {
 
 /// Whether a command changes the cluster, after which an address may move.
 const fn changes_cluster(command: &Command) -> bool {
+    if let Command::Drill(args) = command {
+        return args.forgets();
+    }
+
     matches!(
         command,
         Command::Reload { .. }
@@ -346,6 +350,7 @@ fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> 
     let call = |file: Option<&Path>| Call::start(host, &remote::own_arguments(), file)?.finish();
 
     Some(match command {
+        Command::Drill(args) if args.forgets() => remote::forward(host),
         Command::Apply(_) | Command::Drill(_) | Command::Replay(_) => return None,
         Command::Rehearse(args) => rehearse_from(host, args, json),
         Command::Incident(Incidents::Save { output, .. }) => incident::save_from(host, output),
@@ -380,7 +385,7 @@ fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> 
         | Command::Init(_)
         | Command::Import { .. }
         | Command::ApplyHost
-        | Command::DrillHost
+        | Command::DrillHost(_)
         | Command::KeepDrain
         | Command::StopEndsQuorum => {
             Err(Failure::usage("--host: this command works only on the machine where it is typed"))
@@ -463,7 +468,7 @@ fn run(arguments: &Arguments) -> Outcome {
             move_address::move_address(&mut client()?, *address, node, &reason.attribution(), json)
         }
         Command::Unpin(args) => unpin::unpin(&mut client()?, args, json),
-        Command::DrillHost => drill::serve(arguments.socket.as_deref()),
-        Command::Drill(args) => drill::drill(args, arguments.socket.as_deref(), json),
+        Command::DrillHost(args) => drill::serve(args, arguments.socket.as_deref()),
+        Command::Drill(args) => drill::drill(args, host, arguments.socket.as_deref(), json),
     }
 }

@@ -11,7 +11,7 @@ use super::failure::{Failure, Outcome};
 /// How long the status may take to show a change that a node has confirmed.
 pub(super) const SHOWN_WITHIN: Duration = Duration::from_secs(5);
 /// So many IPv6 addresses fit into a line of the control protocol.
-const PER_REQUEST: usize = 90;
+pub(super) const PER_REQUEST: usize = 90;
 
 /// Pins those of these addresses that a node serves.
 pub(super) fn pin(client: &mut Client, node: &NodeStatus, addresses: &[IpAddr]) -> Outcome<()> {

@@ -1,5 +1,8 @@
 //! `standin drill` and `standin unpin` on real daemons. Each host runs HAProxy, and the test is curl behind a router.
 
+mod remembered;
+mod remote;
+
 use std::fs::File;
 use std::process::Command;
 
@@ -178,6 +181,7 @@ fn a_drill_finds_the_standbys_that_only_a_client_can_tell_from_a_healthy_one() {
         assert_eq!(results(&report), ["1 failed", "2 passed", "0 passed"], "{why}: {report:#}");
         assert_eq!((exit_status, &report["restored"]), (1, &json!(true)), "{report:#}");
         assert_says(&report["rows"][0].to_string(), &[why]);
+        assert_eq!(report["rows"][0]["remembered"], true, "{report:#}");
         assert_eq!(placement(&bed), [(0, false); 2]);
     };
     let filter = |family: &str, hook: &str, rule: &str| {

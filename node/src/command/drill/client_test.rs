@@ -1,5 +1,6 @@
 //! The operator's test: a shell command that asks an address as a client would.
 
+use std::fmt;
 use std::io::{self, PipeReader, Read as _};
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt as _;
@@ -11,10 +12,11 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::{Pid, setsid};
 use serde::{Deserialize, Serialize};
-use standin_cluster::NodeName;
+use standin_cluster::{Ending, NodeName};
 
 use super::measurement::Measurement;
 use super::privileged::Caller;
+use super::protocol::TestLimits;
 use crate::os::launcher::last_line;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -47,9 +49,40 @@ pub(super) struct ClientTest {
 #[derive(Serialize, Deserialize)]
 pub(super) struct Answer {
     /// How it has failed.
-    pub(super) problem: Option<String>,
+    pub(super) problem: Option<TestProblem>,
     /// The last line that it printed.
     pub(super) output: String,
+}
+
+/// How a run has failed. It prints as what follows "the test".
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum TestProblem {
+    Exited(u8),
+    Killed,
+    TimedOut(Duration),
+    CannotRun(String),
+}
+
+impl TestProblem {
+    /// How it has ended, if that says something about the host. A shell exits with 126 or 127 if it cannot run a program.
+    pub(super) const fn ending(&self) -> Option<Ending> {
+        match self {
+            Self::Exited(126 | 127) | Self::Killed | Self::CannotRun(_) => None,
+            Self::Exited(status) => Some(Ending::Exited(*status)),
+            Self::TimedOut(_) => Some(Ending::TimedOut),
+        }
+    }
+}
+
+impl fmt::Display for TestProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(status) => write!(f, "exits with {status}"),
+            Self::Killed => f.write_str("is killed by a signal"),
+            Self::TimedOut(limit) => write!(f, "does not end within {:.1} s", limit.as_secs_f32()),
+            Self::CannotRun(error) => write!(f, "cannot be run: {error}"),
+        }
+    }
 }
 
 /// An address, and the node that serves it.
@@ -58,8 +91,8 @@ pub(super) type Subject = (IpAddr, NodeName);
 pub(super) type Watch<'a, E> = &'a mut dyn FnMut() -> Result<(), E>;
 
 impl ClientTest {
-    pub(super) const fn new(shell: Shell, timeout: Duration, at_most: Option<Duration>) -> Self {
-        Self { shell, timeout, at_most, usual_time: Duration::ZERO }
+    pub(super) const fn new(shell: Shell, limits: TestLimits) -> Self {
+        Self { shell, timeout: limits.timeout, at_most: limits.at_most, usual_time: Duration::ZERO }
     }
 
     pub(super) const fn is_own(&self) -> bool {
@@ -141,7 +174,7 @@ pub(super) fn run_command<E>(
         Ok(process) => process,
         Err(error) => {
             return Ok(Answer {
-                problem: Some(format!("cannot be started: {error}")),
+                problem: Some(TestProblem::CannotRun(error.to_string())),
                 output: String::new(),
             });
         }
@@ -150,14 +183,11 @@ pub(super) fn run_command<E>(
         match process.child.try_wait() {
             Ok(Some(status)) if status.success() => break None,
             Ok(Some(status)) => {
-                break Some(
-                    status.code().map_or("is killed by a signal".into(), |code| format!("exits with {code}")),
-                );
+                let code = status.code().and_then(|code| code.try_into().ok());
+                break Some(code.map_or(TestProblem::Killed, TestProblem::Exited));
             }
-            Err(error) => break Some(format!("cannot be waited for: {error}")),
-            Ok(None) if start.elapsed() >= limit => {
-                break Some(format!("does not end within {:.1} s", limit.as_secs_f32()));
-            }
+            Err(error) => break Some(TestProblem::CannotRun(error.to_string())),
+            Ok(None) if start.elapsed() >= limit => break Some(TestProblem::TimedOut(limit)),
             Ok(None) => sleep(POLL_INTERVAL),
         }
         watch()?;
@@ -231,9 +261,10 @@ mod tests {
 
     fn answer(command: &str, seconds: u64) -> (Option<String>, String) {
         let node = NodeStatus::new(1, [10, 0, 0, 2].into());
-        let mut test = ClientTest::new(Shell::Own(command.into()), Duration::from_secs(seconds), None);
+        let limits = TestLimits { timeout: Duration::from_secs(seconds), at_most: None };
+        let mut test = ClientTest::new(Shell::Own(command.into()), limits);
         let answer = test.run_first(([192, 0, 2, 10].into(), node.name()), &mut || Ok::<_, ()>(())).unwrap();
-        (answer.problem, answer.output)
+        (answer.problem.map(|problem| problem.to_string()), answer.output)
     }
 
     #[test]

@@ -1,18 +1,23 @@
 //! `standin drill`: moves each address to every host in turn, and has the operator's test try it there.
 //!
 //! [`plan`] decides from the status what can be tried, [`preview`] shows that, [`run`] makes the moves and undoes them,
-//! [`visit`] tries one host, and [`report`] prints the result. The daemon gets only the requests to pin, move and unpin.
+//! [`visit`] tries one host, and [`report`] prints the result. The daemon gets the requests to pin, move and unpin, and from
+//! [`memory`] each host's result.
 //!
-//! For a user without the right to move addresses, [`sudo`] has a [`privileged`] process make the plan and run it.
+//! With `--host`, or for a user without the right to move addresses, a [`session`] has a [`privileged`] process make the plan
+//! and run it.
 
 mod client_test;
+mod forget;
 mod measurement;
+mod memory;
 mod plan;
 mod preview;
 mod privileged;
+mod protocol;
 mod report;
 mod run;
-mod sudo;
+mod session;
 mod visit;
 
 use std::net::IpAddr;
@@ -23,11 +28,13 @@ use standin_core::text::parse_duration;
 
 use self::client_test::{ClientTest, Shell};
 use self::plan::Plan;
-pub(crate) use self::privileged::serve;
+pub(crate) use self::privileged::{DrillHost, serve};
+use self::protocol::{Event, TestLimits};
 use self::report::Ending;
-use self::sudo::Sudo;
+use self::session::Session;
 use super::client::{self, Client};
 use super::failure::{Failure, Outcome, WELL};
+use super::remote::Destination;
 use super::{table, terminal};
 
 const REFUSED: &str = "the drill has not begun";
@@ -54,6 +61,20 @@ pub(crate) struct Drill {
     /// Do not ask for confirmation
     #[arg(long, short)]
     yes: bool,
+    /// Move nothing, but clear the failed drills that this node remembers: those of ADDRESS and its group, or all
+    #[arg(long, value_name = "NODE", conflicts_with_all = ["test", "timeout", "at_most", "dry_run"])]
+    forget: Option<String>,
+}
+
+impl Drill {
+    /// Whether this only sends a request, so that `--host` can run it on the node like any other command.
+    pub(crate) const fn forgets(&self) -> bool {
+        self.forget.is_some()
+    }
+
+    const fn limits(&self) -> TestLimits {
+        TestLimits { timeout: self.timeout, at_most: self.at_most }
+    }
 }
 
 /// An empty command, as from an unset variable, would pass everywhere.
@@ -88,17 +109,30 @@ impl Output {
         match self {
             Self::Plain => table::indented(&text.to_string()),
             Self::BesideJson => table::indented_aside(&format!("{text}\n")),
-            Self::Caller => privileged::send(&privileged::Event::Progress(text.to_string())),
+            Self::Caller => privileged::send(&Event::Progress(text.to_string())),
         }
     }
 }
 
-pub(crate) fn drill(arguments: &Drill, socket: Option<&Path>, as_json: bool) -> Outcome {
+pub(crate) fn drill(
+    arguments: &Drill,
+    host: Option<&Destination>,
+    socket: Option<&Path>,
+    as_json: bool,
+) -> Outcome {
+    if let Some(node) = &arguments.forget {
+        return forget::forget(&mut Client::open(socket)?, node, arguments.address, as_json);
+    }
+
     // A member of `status-group` can make the plan.
-    let needs_sudo = client::is_forbidden(socket) && !(arguments.dry_run && Client::open(socket).is_ok());
-    let mut sudo = needs_sudo.then(|| Sudo::start(socket)).transpose()?;
-    let plan = match &mut sudo {
-        Some(sudo) => sudo.plan(arguments.address)?,
+    let needs_sudo = || client::is_forbidden(socket) && !(arguments.dry_run && Client::open(socket).is_ok());
+    let mut session = match host {
+        Some(host) => Some(Session::with_ssh(host, socket)?),
+        None if needs_sudo() => Some(Session::with_sudo(socket)?),
+        None => None,
+    };
+    let plan = match &mut session {
+        Some(session) => session.plan(arguments.address)?,
         None => plan(arguments.address, socket)?.0,
     };
     let output = if as_json { Output::BesideJson } else { Output::Plain };
@@ -108,7 +142,7 @@ pub(crate) fn drill(arguments: &Drill, socket: Option<&Path>, as_json: bool) -> 
         let status = report::print(&plan, &Ending::default(), test, as_json);
         return Ok(if arguments.dry_run { WELL } else { status });
     }
-    preview::print(&plan, arguments, output);
+    preview::print(&plan, arguments, host, output);
     if arguments.dry_run {
         if as_json {
             report::print(&plan, &Ending::default(), test, true);
@@ -118,13 +152,13 @@ pub(crate) fn drill(arguments: &Drill, socket: Option<&Path>, as_json: bool) -> 
     if !arguments.yes {
         terminal::confirm("Begin the drill?", REFUSED)?;
     }
-    let (plan, ending) = match sudo {
-        Some(sudo) => sudo.carry_out(arguments, output)?,
+    let (plan, ending) = match session {
+        Some(session) => session.carry_out(&plan, arguments, output)?,
         None => {
             let test = arguments
                 .test
                 .clone()
-                .map(|command| ClientTest::new(Shell::Own(command), arguments.timeout, arguments.at_most));
+                .map(|command| ClientTest::new(Shell::Own(command), arguments.limits()));
             carry_out(&plan, (arguments.address, socket), test, output)?
         }
     };

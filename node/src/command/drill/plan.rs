@@ -8,7 +8,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use standin_cluster::{AddressStatus, Config, NodeStatus, RemarkKind, Status, Suggested, Warning, summarise};
 
+use super::client_test::TestProblem;
 use super::measurement::Measurement;
+use super::memory::Memory;
 use crate::command::failure::{Failure, Outcome};
 use crate::command::{move_address, nodes, pins};
 use crate::config;
@@ -53,6 +55,13 @@ pub(super) struct Round {
 pub(super) struct Row {
     pub(super) node: u32,
     pub(super) verdict: Verdict,
+    pub(super) memory: Option<Memory>,
+}
+
+impl Row {
+    const fn new(node: u32, verdict: Verdict) -> Self {
+        Self { node, verdict, memory: None }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,11 +84,19 @@ pub(super) struct Fault {
     /// The test's last line.
     pub(super) output: String,
     pub(super) next_step: String,
+    /// None if something else than the test has failed.
+    pub(super) test: Option<FailedTest>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FailedTest {
+    pub(super) address: IpAddr,
+    pub(super) problem: TestProblem,
 }
 
 impl Fault {
     pub(super) fn new(why: impl Into<String>, next_step: impl Into<String>) -> Self {
-        Self { why: why.into(), output: String::new(), next_step: next_step.into() }
+        Self { why: why.into(), output: String::new(), next_step: next_step.into(), test: None }
     }
 }
 
@@ -127,6 +144,16 @@ impl Plan {
         self.rounds.iter().any(Round::has_moves)
     }
 
+    /// Whether the test is to run for an address.
+    pub(super) fn tests(&self, address: IpAddr) -> bool {
+        self.rounds.iter().any(|round| round.tested.contains(&address))
+    }
+
+    /// Whether it is to run for no other.
+    pub(super) fn tests_only(&self, address: IpAddr) -> bool {
+        self.rounds.iter().all(|round| round.tested == [address.to_canonical()])
+    }
+
     /// A warning if several addresses share a test that may ask only one of them.
     pub(super) fn doubt_about(&self, test: &str) -> Option<String> {
         let tested: usize =
@@ -154,9 +181,14 @@ impl Plan {
 
     /// The command that removes the drill's pins, and keeps earlier ones.
     pub(super) fn cleanup_command(&self) -> String {
+        format!("standin {}", self.cleanup_arguments())
+    }
+
+    /// The same without the program.
+    pub(super) fn cleanup_arguments(&self) -> String {
         match joined(self.earlier_pins(), ",") {
-            earlier if earlier.is_empty() => "standin unpin".into(),
-            earlier => format!("standin unpin --except {earlier}"),
+            earlier if earlier.is_empty() => "unpin".into(),
+            earlier => format!("unpin --except {earlier}"),
         }
     }
 }
@@ -175,10 +207,17 @@ impl Round {
         self.measured.iter().rfind(|(host, _)| *host == node).map(|(_, measurement)| *measurement)
     }
 
-    pub(super) fn record(&mut self, node: u32, verdict: Verdict) {
+    pub(super) fn record(&mut self, node: u32, verdict: Verdict, memory: Option<Memory>) {
         if let Some(row) = self.rows.iter_mut().find(|row| row.node == node) {
             row.verdict = verdict;
+            row.memory = memory;
         }
+    }
+
+    /// Records the failure of a host that was tried.
+    pub(super) fn record_failure(&mut self, node: u32, fault: Fault) {
+        let memory = Memory::of_failure(self, node, &fault);
+        self.record(node, Verdict::Failed(fault), Some(memory));
     }
 }
 
@@ -207,7 +246,7 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
     };
     let others: Vec<_> = status.nodes.iter().filter(may_serve).collect();
     let not_tested = |why: &str| Verdict::NotTested { why: why.into() };
-    let alone = |verdict| vec![Row { node: home, verdict }];
+    let alone = |verdict| vec![Row::new(home, verdict)];
     let rows = if group.iter().any(|one| one.follows_role) {
         alone(not_tested("the address follows a role, so switch that over instead"))
     } else if others.is_empty() {
@@ -215,10 +254,8 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
     } else if group.iter().any(|one| one.node != Some(home)) {
         alone(not_tested("its group is on several hosts"))
     } else {
-        let mut rows: Vec<_> = others
-            .iter()
-            .map(|node| Row { node: node.number, verdict: outlook(status, group, node) })
-            .collect();
+        let mut rows: Vec<_> =
+            others.iter().map(|node| Row::new(node.number, outlook(status, group, node))).collect();
         let mut own = outlook(status, group, status.node(home)?);
         let is_planned = |row: &&mut Row| row.verdict == Verdict::Planned;
         if own != Verdict::Planned {
@@ -228,7 +265,7 @@ fn round(status: &Status, group: &[&AddressStatus]) -> Option<Round> {
         } else if rows.iter_mut().find(is_planned).is_none() {
             own = not_tested("no other host can take the address now");
         }
-        rows.push(Row { node: home, verdict: own });
+        rows.push(Row::new(home, own));
         rows
     };
     Some(Round {
@@ -271,6 +308,9 @@ fn outlook(status: &Status, group: &[&AddressStatus], node: &NodeStatus) -> Verd
     } else if has_failed_start(group, node) {
         // It may have been repaired since, and only a new start can tell.
         return Verdict::Planned;
+    } else if status.has_failed_drill(node.number, one.address) && is_last_resort(group, node) {
+        // Only a new drill can clear that.
+        return Verdict::Planned;
     } else if let Some(down) = node.interfaces.iter().find(|interface| !interface.up) {
         Fault::new(format!("no link on {}", down.name), "check that interface, its cable and its switch port")
     } else {
@@ -298,6 +338,13 @@ fn keeps_off(warning: &Warning, host: &NodeStatus, address: IpAddr) -> bool {
     }
 }
 
+/// Whether a node can serve a whole group, at least if no other can.
+fn is_last_resort(group: &[&AddressStatus], node: &NodeStatus) -> bool {
+    group
+        .iter()
+        .all(|entry| entry.eligible.contains(&node.number) || entry.last_resort.contains(&node.number))
+}
+
 fn has_failed_start(group: &[&AddressStatus], node: &NodeStatus) -> bool {
     group.iter().flat_map(|one| &one.services).any(|service| {
         let is_marked =
@@ -307,14 +354,14 @@ fn has_failed_start(group: &[&AddressStatus], node: &NodeStatus) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use serde_json::json;
-    use standin_cluster::Problem;
+    use standin_cluster::{DrillStage, Ending, FailedDrillStatus, Problem};
 
     use super::*;
 
     /// Three healthy nodes, of which node 1 serves.
-    fn cluster() -> Status {
+    pub(in super::super) fn cluster() -> Status {
         let mut status = Status::default();
         (status.majority, status.config_file) = (Some(true), Some("standin.toml".into()));
         status.nodes.extend((0..3).map(|at| NodeStatus::new(at.into(), [10, 0, 0, at + 1].into())));
@@ -322,6 +369,20 @@ mod tests {
         status.addresses.push(AddressStatus::new([192, 0, 2, 10].into()));
         (status.addresses[0].node, status.addresses[0].eligible) = (Some(1), vec![0, 1, 2]);
         status
+    }
+
+    /// Gives a node of the [`cluster`] a remembered failure.
+    pub(in super::super) fn fail_drill(status: &mut Status, node: u32) {
+        let entry = &mut status.addresses[0];
+        entry.eligible.retain(|other| *other != node);
+        entry.last_resort.push(node);
+        status.nodes[node as usize].failed_drills.push(FailedDrillStatus {
+            address: entry.address,
+            unix_micros: 0,
+            seconds_ago: 1,
+            stage: DrillStage::Test,
+            problem: Ending::Exited(7).into(),
+        });
     }
 
     /// The rows after a change to the [`cluster`], or the refusal.
@@ -360,6 +421,27 @@ mod tests {
             }
         });
         assert_eq!(rows, "0 failed, 2 planned, 1 planned");
+    }
+
+    #[test]
+    fn hosts_that_have_failed_a_drill_are_tried_again() {
+        let rows = planned(|status| {
+            for node in 0..3 {
+                fail_drill(status, node);
+            }
+        });
+
+        assert_eq!(rows, "0 planned, 2 planned, 1 planned");
+    }
+
+    #[test]
+    fn a_failed_drill_hides_no_other_problem() {
+        let rows = planned(|status| {
+            fail_drill(status, 2);
+            status.addresses[0].last_resort.clear();
+        });
+
+        assert_eq!(rows, "0 planned, 2 failed, 1 planned");
     }
 
     #[test]

@@ -8,13 +8,14 @@ use standin_cluster::{Config, Status, Warning};
 use super::plan::{Plan, Round, Verdict};
 use super::{Drill, Output};
 use crate::command::nodes;
+use crate::command::remote::Destination;
 use crate::config::words::joined;
 use crate::os::instance;
 
 /// So much of a command is enough to recognise it.
 const COMMAND_SHOWN: usize = 50;
 
-pub(super) fn print(plan: &Plan, arguments: &Drill, output: Output) {
+pub(super) fn print(plan: &Plan, arguments: &Drill, host: Option<&Destination>, output: Output) {
     let status = &plan.before;
     let file = status.config_file.as_deref().unwrap_or_default();
     let config = plan.config.as_ref();
@@ -54,7 +55,10 @@ pub(super) fn print(plan: &Plan, arguments: &Drill, output: Output) {
     doubt.iter().for_each(|doubt| output.say(format_args!("Warning: {doubt}")));
     output.say("Meanwhile all addresses are pinned. If the drill is killed, remove its pins:");
     // A command must stay on one line, however long.
-    let command = format!("  sudo {}", plan.cleanup_command());
+    let command = match host {
+        Some(host) => format!("  standin --host {host} {}", plan.cleanup_arguments()),
+        None => format!("  sudo {}", plan.cleanup_command()),
+    };
     if output == Output::BesideJson {
         output.say(command);
     } else {
@@ -88,6 +92,12 @@ fn print_round(status: &Status, round: &Round, config: Option<&Config>, output: 
     }
     if !round.has_moves() {
         return;
+    }
+    for node in round.targets().filter(|node| status.has_failed_drill(*node, round.tested[0])) {
+        output.say(format_args!(
+            "    node {} has failed an earlier drill, and is tried again",
+            nodes::name(status, node)
+        ));
     }
     let services =
         round.addresses.iter().filter_map(|one| status.address(*one)).flat_map(|one| &one.services);

@@ -1,109 +1,137 @@
-//! `standin drill-host`: the part of a user's drill that runs as root, behind sudo.
+//! `standin drill-host`: the part of a drill that runs as root on a node, behind sudo and perhaps ssh.
 //!
-//! It exchanges lines of JSON with its caller, and never learns the test's command. When its input closes, it returns the address
-//! and removes its pins, as after Ctrl-C.
+//! It never learns the test's command. When its input closes or falls silent, it returns the address and removes its pins, as
+//! after Ctrl-C.
 
-use std::io::{self, Write as _};
-use std::net::IpAddr;
+use std::cell::Cell;
+use std::io::{self, BufRead as _, Read as _, Write as _};
 use std::path::Path;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread;
-use std::time::{Duration, Instant};
-
-use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
 use super::Output;
 use super::client_test::{Answer, ClientTest, Shell, Subject, Watch};
-use super::plan::Plan;
-use super::report::Ending;
+use super::protocol::{Event, GREETING, KEEPALIVE_INTERVAL, Order};
 use crate::command::failure::{Failure, Outcome, WELL};
 use crate::command::interruption::interrupt;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A caller that answers so much later than its test must end has been stopped, and would leave clients on a broken host.
-const CALLER_STALLED: Duration = Duration::from_secs(5);
+/// A caller that is silent for this long has been stopped or cut off, and would leave clients on a broken host.
+const CALLER_SILENCE_MAX: Duration = Duration::from_secs(10);
+/// The longest order in bytes. It has at most one line of the test's output.
+const ORDER_MAX: u64 = 64 << 10;
 
-/// What the caller sends.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Order {
-    Plan {
-        address: Option<IpAddr>,
-    },
-    /// With `--timeout` and `--at-most` if there is a test.
-    Begin {
-        test: Option<(Duration, Option<Duration>)>,
-    },
-    /// The result of the run with this number.
-    Tested(u64, Answer),
+/// The command's arguments.
+#[derive(Debug, clap::Args)]
+pub(crate) struct DrillHost {
+    /// Greet, and send keepalives. Release 0.8.0 refuses this flag, where it would otherwise wait in silence
+    #[arg(long)]
+    over_ssh: bool,
 }
 
-/// What the privileged process sends. Any event ends a run of the test that is still under way.
-#[derive(Serialize, Deserialize)]
-pub(super) enum Event {
-    Planned(Box<Plan>),
-    Progress(String),
-    RunTest { number: u64, subject: Subject, limit: Duration },
-    Ended(Box<(Plan, Ending)>),
-    Failed { status: u8, what: String },
-}
-
-/// A caller that has gone shows as the end of the input.
-pub(super) fn send(event: &Event) {
-    let _ = serde_json::to_string(event).map(|line| writeln!(io::stdout(), "{line}"));
-}
-
-/// The process that has started this one.
-pub(super) struct Caller {
-    orders: Receiver<Order>,
-    runs: std::cell::Cell<u64>,
-}
-
-impl Caller {
-    fn listen() -> io::Result<Self> {
-        let (sender, orders) = channel();
-        thread::Builder::new().spawn(move || {
-            let _ = io::stdin()
-                .lines()
-                .map_while(|line| serde_json::from_str(&line.ok()?).ok())
-                .try_for_each(|it| sender.send(it));
-            interrupt();
-        })?;
-        Ok(Self { orders, runs: 0.into() })
+pub(crate) fn serve(arguments: &DrillHost, socket: Option<&Path>) -> Outcome {
+    if arguments.over_ssh {
+        // A login script may have left its last line unfinished.
+        let _ = writeln!(io::stdout(), "\n{GREETING}");
+        thread::Builder::new().spawn(keep_alive).map_err(Failure::refused)?;
     }
 
-    pub(super) fn run_test<E>(
-        &self,
-        subject: Subject,
-        limit: Duration,
-        watch: Watch<'_, E>,
-    ) -> Result<Answer, E> {
-        let (number, start) = (self.runs.replace(self.runs.get() + 1), Instant::now());
-        send(&Event::RunTest { number, subject, limit });
-        loop {
-            match self.orders.recv_timeout(POLL_INTERVAL) {
-                Ok(Order::Tested(run, answer)) if run == number => return Ok(answer),
-                Ok(_) | Err(RecvTimeoutError::Timeout) if start.elapsed() < limit + CALLER_STALLED => {}
-                Ok(_) | Err(_) => interrupt(),
-            }
-            watch()?;
-        }
-    }
-}
-
-pub(crate) fn serve(socket: Option<&Path>) -> Outcome {
     if let Err(Failure { status, what }) = follow_orders(socket) {
         send(&Event::Failed { status, what });
     }
     Ok(WELL)
 }
 
+fn keep_alive() {
+    while writeln!(io::stdout()).is_ok() {
+        thread::sleep(KEEPALIVE_INTERVAL);
+    }
+}
+
 fn follow_orders(socket: Option<&Path>) -> Outcome<()> {
-    let caller = Caller::listen().map_err(Failure::refused)?;
-    let Ok(Order::Plan { address }) = caller.orders.recv() else { return Ok(()) };
-    let (plan, _) = super::plan(address, socket)?;
-    send(&Event::Planned(Box::new(plan.clone())));
-    let Ok(Order::Begin { test }) = caller.orders.recv() else { return Ok(()) };
-    let test = test.map(|(timeout, at_most)| ClientTest::new(Shell::Callers(caller), timeout, at_most));
-    send(&Event::Ended(Box::new(super::carry_out(&plan, (address, socket), test, Output::Caller)?)));
+    let (order_sender, orders) = sync_channel(1);
+    let (sign_sender, signs_of_life) = sync_channel(1);
+    let read = move || read_orders(&order_sender, &sign_sender);
+    thread::Builder::new().spawn(read).map_err(Failure::refused)?;
+
+    let Ok(Order::Plan { address }) = orders.recv() else { return Ok(()) };
+    let (shown, _) = super::plan(address, socket)?;
+    send(&Event::Planned(Box::new(shown.clone())));
+
+    // The operator may think for any time, since nothing has been changed yet.
+    let Ok(Order::Begin { test }) = orders.recv() else { return Ok(()) };
+    thread::Builder::new().spawn(move || interrupt_on_silence(&signs_of_life)).map_err(Failure::refused)?;
+
+    let caller = Caller { orders, runs: Cell::new(0) };
+    let test = test.map(|limits| ClientTest::new(Shell::Callers(caller), limits));
+    let (plan, ending) = super::carry_out(&shown, (address, socket), test, Output::Caller)?;
+    send(&Event::Ended { plan: Box::new(plan), ending: Box::new(ending) });
     Ok(())
+}
+
+/// Interrupts the drill at the end of the input, or at a line that is no order.
+fn read_orders(orders: &SyncSender<Order>, signs_of_life: &SyncSender<()>) {
+    let mut line = String::new();
+    while let Ok(1..) = io::stdin().lock().take(ORDER_MAX).read_line(&mut line) {
+        let _ = signs_of_life.try_send(());
+        if !line.trim().is_empty() {
+            let Ok(order) = serde_json::from_str(&line) else { break };
+            // Nobody listens once the last run of the test is over.
+            let _ = orders.send(order);
+        }
+        line.clear();
+    }
+    interrupt();
+}
+
+fn interrupt_on_silence(signs_of_life: &Receiver<()>) {
+    loop {
+        match signs_of_life.recv_timeout(CALLER_SILENCE_MAX) {
+            Ok(()) => {}
+            Err(RecvTimeoutError::Disconnected) => return,
+            Err(RecvTimeoutError::Timeout) => break,
+        }
+    }
+
+    interrupt();
+    Output::Caller.say(format_args!(
+        "The node has heard nothing from this command for {} s, and ends the drill.",
+        CALLER_SILENCE_MAX.as_secs()
+    ));
+}
+
+/// A caller that has gone shows as the end of the input.
+pub(super) fn send(event: &Event) {
+    if let Ok(line) = serde_json::to_string(event) {
+        let _ = writeln!(io::stdout(), "{line}");
+    }
+}
+
+/// The process that has started this one.
+pub(super) struct Caller {
+    orders: Receiver<Order>,
+    runs: Cell<u64>,
+}
+
+impl Caller {
+    /// If the caller is gone, the drill has been interrupted, and `watch` fails.
+    pub(super) fn run_test<E>(
+        &self,
+        subject: Subject,
+        limit: Duration,
+        watch: Watch<'_, E>,
+    ) -> Result<Answer, E> {
+        let this_run = self.runs.replace(self.runs.get() + 1);
+        send(&Event::RunTest { number: this_run, subject, limit });
+
+        loop {
+            if let Ok(Order::Tested { number, answer }) = self.orders.recv_timeout(POLL_INTERVAL)
+                && number == this_run
+            {
+                return Ok(answer);
+            }
+            watch()?;
+        }
+    }
 }

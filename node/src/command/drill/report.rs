@@ -1,5 +1,6 @@
 //! The result of a drill: a row for each host, and whether the cluster is as before.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
@@ -7,6 +8,7 @@ use serde_json::{Value, json};
 use standin_cluster::{Status, summarise};
 
 use super::measurement::{Measurement, seconds};
+use super::memory::{self, Memory};
 use super::plan::{Plan, Round, Row, Verdict};
 use crate::command::failure::well_if;
 use crate::command::terminal::Colour;
@@ -53,7 +55,9 @@ pub(super) fn print(
     let rows = || plan.rounds.iter().flat_map(|round| round.rows.iter().map(move |row| (round, row)));
     let count = |name| rows().filter(|(_, row)| row.verdict.name() == name).count();
     let (passed, failed, not_tested) = (count("passed"), count("failed"), count("not-tested"));
-    let changed = changed(&plan.before, ending);
+    let freed = freed(plan, ending);
+    let mut changed = changed(&plan.before, ending);
+    changed.retain(|address| !freed.contains(address));
     let is_restored = changed.is_empty() && ending.left_pins.is_none();
     let is_pass = passed > 0 && failed == 0 && ending.stopped.is_none() && ending.left_pins.is_none();
     if as_json {
@@ -111,8 +115,12 @@ pub(super) fn print(
             "No client was asked, so a firewall or a router may still be in the way. Use `--test` for that.",
         );
     }
+    for sentence in memory::sentences(plan) {
+        table::item(sentence);
+    }
     if let Some(why) = &ending.left_pins {
-        table::item(format_args!("Pins of the drill may be left: {why}. Run `{}`.", plan.cleanup_command()));
+        let command = instance::command(plan.cleanup_arguments());
+        table::item(format_args!("Pins of the drill may be left: {why}. Run {command}."));
     }
     if let Some((round, working)) = plan.rounds.iter().find_map(|round| Some((round, stranded(round)?))) {
         let (address, node) = (round.tested[0], label(&plan.before, working));
@@ -123,6 +131,10 @@ pub(super) fn print(
     }
     if let Some(addresses) = summarise(changed.iter().copied()) {
         table::item(format_args!("Not as before: {addresses}. See {}.", instance::command("status")));
+    } else if is_restored && let Some(freed) = summarise(freed.into_iter()) {
+        table::item(format_args!(
+            "All addresses were returned, but {freed} now fails back to a host that has passed."
+        ));
     } else if ending.has_run && is_restored {
         let waiting =
             plan.before.addresses.iter().filter(|one| one.fails_back_to.is_some()).map(|one| one.address);
@@ -140,7 +152,7 @@ pub(super) fn print(
 /// The longest wait of all hosts, and their failed runs.
 fn totals(all: impl Iterator<Item = Measurement> + Clone) -> String {
     let longest = seconds(all.clone().filter_map(|one| one.wait).max().unwrap_or_default());
-    match all.map(|one| one.failed).sum() {
+    match all.map(|one| one.failed).fold(0, usize::saturating_add) {
         0 => format!("within {longest}"),
         failed => format!("within {longest}, but the test has failed {}", counted(failed, "time", "times")),
     }
@@ -153,6 +165,24 @@ fn stranded(round: &Round) -> Option<u32> {
         .iter()
         .find(|row| round.is_stranded && matches!(row.verdict, Verdict::Passed { .. }))
         .map(|row| row.node)
+}
+
+/// The addresses that were returned, and whose failback only a failed drill had prevented.
+fn freed(plan: &Plan, ending: &Ending) -> BTreeSet<IpAddr> {
+    let (Some(after), None) = (&ending.after, &ending.stopped) else { return BTreeSet::new() };
+
+    let mut freed = BTreeSet::new();
+    for round in &plan.rounds {
+        let is_cleared =
+            round.rows.iter().any(|row| row.node != round.home && row.memory == Some(Memory::Cleared));
+        let is_leaving = after
+            .address(round.tested[0])
+            .is_some_and(|entry| entry.node != Some(round.home) || entry.fails_back_to.is_some());
+        if is_cleared && is_leaving && !pins::is_pinned(&plan.before, round.tested[0]) {
+            freed.extend(&round.addresses);
+        }
+    }
+    freed
 }
 
 /// The addresses that have another holder than before, or have lost their pin. A failback may begin as soon as its pin is gone.
@@ -200,6 +230,18 @@ fn row_json(status: &Status, round: &Round, row: &Row) -> Value {
         object["wait_seconds"] = json!(wait.map(|wait| wait.as_millis() as f64 / 1e3));
         (object["runs"], object["failed_runs"], object["failed_runs_later"]) =
             (runs.into(), failed.into(), failed_later.into());
+    }
+    if matches!(row.verdict, Verdict::Failed(_)) {
+        object["remembered"] = json!(row.memory == Some(Memory::Remembered));
+    }
+    match &row.memory {
+        Some(Memory::NotRemembered(obstacle)) => object["not_remembered"] = json!(obstacle.describe(status)),
+        Some(Memory::Cleared) => object["cleared"] = json!(true),
+        Some(Memory::NotCleared(obstacle)) => {
+            object["cleared"] = json!(false);
+            object["not_cleared"] = json!(obstacle.describe(status));
+        }
+        Some(Memory::Remembered) | None => {}
     }
     nodes::with_names(status, &["node"], object)
 }

@@ -13,6 +13,7 @@ use standin_cluster::{AddressStatus, NodeStatus, Status, Warning, summarise};
 use super::Output;
 use super::client_test::ClientTest;
 use super::measurement::Measurement;
+use super::memory::{Memory, Obstacle};
 use super::plan::{Fault, Plan, Round, Verdict, require_calm};
 use super::report::Ending;
 use crate::command::client::Client;
@@ -225,21 +226,31 @@ impl<'a> Runner<'a> {
         let mut counts = Measurement::default();
         let visited = self.visit(round, target, test, stays, &mut counts);
         round.measured.extend((counts.runs > 0).then_some((target, counts)));
+        if visited.is_ok() && target == round.home {
+            self.remember_failures(round);
+        }
+
         match visited {
             // A host that was only slow serves its clients, so the drill goes on from there.
             Ok(output) if stays => {
                 let too_slow = test.and_then(|test| counts.exceeds(test.at_most?));
                 let next_step = "see how long its service takes to start, and whether the switch and the router follow a move at once";
-                let verdict = match too_slow {
-                    Some(why) => Verdict::Failed(Fault { output, ..Fault::new(why, next_step) }),
-                    None => Verdict::Passed { output },
-                };
-                round.record(target, verdict);
+                if let Some(why) = too_slow {
+                    let fault = Fault { output, ..Fault::new(why, next_step) };
+                    round.record(
+                        target,
+                        Verdict::Failed(fault),
+                        Some(Memory::NotRemembered(Obstacle::AtMost)),
+                    );
+                } else {
+                    let memory = self.report_pass(round, target, test.is_some());
+                    round.record(target, Verdict::Passed { output }, memory);
+                }
             }
             Ok(_) => {}
             Err(Halt::Failed(fault)) => {
                 self.output.say(format_args!("  FAILED: {}", fault.why));
-                round.record(target, Verdict::Failed(fault));
+                round.record_failure(target, fault);
                 // There is no known good host to return to.
                 let is_stranded = target == round.home;
                 round.is_stranded = is_stranded;
@@ -252,7 +263,7 @@ impl<'a> Runner<'a> {
             Err(Halt::Collapsed(fault)) => {
                 round.is_stranded = target == round.home;
                 let reason = format!("node {} has failed", nodes::name(self.before, target));
-                round.record(target, Verdict::Failed(fault));
+                round.record_failure(target, fault);
                 return Err(Halt::Stop(reason));
             }
             Err(halt) => return Err(halt),

@@ -7,7 +7,7 @@ use standin_cluster::{AddressStatus, Attribution, NodeStatus, Request, Status, S
 
 use super::client_test::{ClientTest, RETRY_AFTER};
 use super::measurement::Measurement;
-use super::plan::{Fault, Round, look_there};
+use super::plan::{FailedTest, Fault, Round, look_there};
 use super::run::{ARRIVAL, Halt, POLL_INTERVAL, Runner};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, Outcome};
@@ -119,7 +119,9 @@ impl Runner<'_> {
                     nodes::name(self.before, round.home)
                 ),
             };
-            return Err(Halt::Failed(Fault { why: format!("the test{which} {problem}"), output, next_step }));
+            let why = format!("the test{which} {problem}");
+            let test = Some(FailedTest { address, problem });
+            return Err(Halt::Failed(Fault { why, output, next_step, test }));
         }
         counts.wait = Some(longest);
         Ok(output)
