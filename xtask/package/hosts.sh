@@ -42,7 +42,8 @@ within() { # SECONDS WHAT COMMAND…
     say "$what"
 }
 
-ip link add lan type bridge
+# Without a MAC address of its own, a bridge takes that of a port, and changes it when ports come and go.
+ip link add lan address 02:00:00:00:00:fe type bridge
 ip addr add 192.0.2.254/24 dev lan
 ip link set lan up
 
@@ -62,6 +63,17 @@ boot() {
     on "$host" ip link set lo up
     on "$host" ip link set eth0 up
     on "$host" ip addr add "192.0.2.$host/24" dev eth0
+}
+
+# HOST loses power, and its disk. `boot` makes a new host in its place.
+destroy() {
+    local host=$1
+    # The link goes first, or the host's kernel would close its connections.
+    ip link delete "host$host"
+    kill -KILL "${pid[$host]}"
+    unset "pid[$host]"
+    within 30 "host $host has lost power" find "$groups/$host" -depth -type d -exec rmdir {} +
+    rm -r "${work:?}/$host" "$work/$host.ready"
 }
 
 # HOST PACKAGE, of any format and version.

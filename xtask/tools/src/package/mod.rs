@@ -134,9 +134,10 @@ fn make_and_try(root: &Path, args: &Args) -> io::Result<i32> {
             let services = try_out(root, "services-trial", &debs[..1])?;
             let release = crate::releases::programs(root).map_err(io::Error::other)?;
             let apply = try_out(root, "apply-trial", &[debs[0], &release])?;
+            let remote = try_out(root, "remote-trial", &debs[..1])?;
             let switch = try_out(root, "switch-trial", &debs[..1])?;
             let ansible = try_out(root, "ansible-trial", &debs)?;
-            Ok(formats.max(witness).max(units).max(services).max(apply).max(switch).max(ansible))
+            Ok(formats.max(witness).max(units).max(services).max(apply).max(remote).max(switch).max(ansible))
         }
         _ => Ok(status),
     }
