@@ -17,6 +17,7 @@
 
 mod apply;
 mod apply_remote;
+mod apply_undo;
 mod blackbox;
 mod closed_ports;
 mod clouds;

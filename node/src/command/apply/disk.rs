@@ -12,6 +12,7 @@ use super::previous::{self, Previous};
 use super::protocol::{Secret, label};
 use super::script_store::ScriptStore;
 use super::staging::{Staging, at, create_directory, narrow};
+use super::undo::Choice;
 use crate::command::remote::SILENCE_MAX;
 use crate::config::sources::{self, IN_FORCE};
 use crate::os::instance;
@@ -34,6 +35,8 @@ pub(super) struct Disk {
     /// Whether this run has replaced anything.
     has_changed: bool,
     pub(super) scripts: ScriptStore,
+    /// What this run restores, if it is an undo that has begun on this host.
+    pub(super) undo: Option<Choice>,
 }
 
 /// Keeps other runs of `apply` and `init` away from this host.
@@ -83,6 +86,7 @@ impl Disk {
             previous: Previous::new(),
             has_changed: false,
             scripts: ScriptStore::default(),
+            undo: None,
         })
     }
 
@@ -223,7 +227,7 @@ impl Disk {
         };
         save(&self.files, &self.config_file, Path::new(MAIN))?;
         if let Some(active) = self.active.as_ref().filter(|active| **active != self.files) {
-            save(active, &instance::run_directory().join(IN_FORCE), &Path::new("active").join(MAIN))?;
+            save(active, &instance::run_directory().join(IN_FORCE), &Path::new(previous::ACTIVE).join(MAIN))?;
         }
         Ok(())
     }

@@ -19,11 +19,11 @@ use standin_leases::node_list_file;
 use super::disk::{self, Disk};
 use super::extras::{Access, Extras};
 use super::files::Files;
-use super::protocol::{GREETING, HostState, Reload, Request, Unfinished, label, release};
+use super::protocol::{GREETING, HostState, Reload, Request, StoredRun, Unfinished, label, release};
 use super::script_store::hash_file;
 use super::sealing::Recipient;
 use super::staging::{Staging, at};
-use super::{previous, trial};
+use super::{previous, trial, undo};
 use crate::checks::unsafe_files::{self, Executables};
 use crate::command::client::Client;
 use crate::command::failure::{Failure, OUT, Outcome, WELL};
@@ -108,7 +108,10 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
         (Request::Stop, Some(_)) => stop().map(|()| Value::Null),
         (Request::RestartUnits(units), Some(_)) => restart_units(&units).map(|()| Value::Null),
         (Request::Status, Some(_)) => Ok(json!(status()?)),
-        (Request::Store(unfinished), Some(_)) => store(unfinished.as_ref()).map(|()| Value::Null),
+        (Request::Store(unfinished), Some(disk)) => {
+            let run = unfinished.map(|unfinished| StoredRun { unfinished, undo: disk.undo.clone() });
+            store(run.as_ref()).map(|()| Value::Null)
+        }
         (Request::ReadSealedKey { key, recipient }, Some(disk)) => {
             Ok(json!(recipient.seal(&disk.secret(key)?)?))
         }
@@ -119,6 +122,12 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
         (Request::ReadNodeList, Some(_)) => Ok(json!(committed_list()?)),
         (Request::IsFile(path), Some(_)) => Ok(json!(Path::new(&path).is_file())),
         (Request::HashScript(path), Some(_)) => Ok(json!(hash_file(Path::new(&path))?)),
+        (Request::ListRuns, Some(_)) => Ok(json!(undo::list_runs()?)),
+        (Request::ReadRun(name), Some(_)) => Ok(json!(undo::read_run(&name)?)),
+        (Request::MarkUndo(choice), Some(disk)) => {
+            disk.undo = Some(choice);
+            Ok(Value::Null)
+        }
         (Request::RestoreScripts, Some(disk)) => disk.scripts.restore().map(|()| Value::Null),
         (Request::Finish { has_changed_key, founders }, Some(_)) => {
             mark_founders(&founders)?;
@@ -127,11 +136,11 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
     }
 }
 
-fn store(unfinished: Option<&Unfinished>) -> Result<(), String> {
+fn store(run: Option<&StoredRun>) -> Result<(), String> {
     let path = unfinished_apply::path();
     let mut staging = Staging::default();
-    match unfinished {
-        Some(unfinished) => staging.secret(&path, json!(unfinished).to_string().as_bytes())?,
+    match run {
+        Some(run) => staging.secret(&path, json!(run).to_string().as_bytes())?,
         None if path.exists() => staging.remove(path),
         None => {}
     }

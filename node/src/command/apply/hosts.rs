@@ -43,6 +43,8 @@ pub(super) struct Hosts {
     secrets: BTreeMap<Label, Secret>,
     /// The keys that each host has been sent.
     sent: BTreeSet<(IpAddr, Label)>,
+    /// The last one that was typed for sudo.
+    password: Option<String>,
 }
 
 /// This host, or the node that `--host` names, before the configuration is known.
@@ -130,7 +132,7 @@ impl Hosts {
     ) -> Outcome<Self> {
         local.refuse_virtual_ip(file)?;
         let own = local.node(file, arguments.file.as_deref())?;
-        let Local { session, state, mut password, remote } = local;
+        let Local { session, state, password, remote } = local;
         let stored = state
             .unfinished
             .iter()
@@ -156,6 +158,7 @@ impl Hosts {
             names,
             secrets,
             sent: BTreeSet::new(),
+            password,
         };
         let remote_name = hosts.remote.is_some().then(|| hosts.name(own));
         hosts.survey.hosts.entry(own).and_modify(|state| state.remote_name = remote_name);
@@ -172,44 +175,53 @@ impl Hosts {
                 instance::command("apply")
             ));
         }
-        let ignored = hosts.ignored(arguments, file)?;
+
+        hosts.log_in_to_nodes(arguments, file)?;
+        Ok(hosts)
+    }
+
+    /// Adds the logins that this file needs. An undo knows its file only after the first ones.
+    pub(super) fn log_in_to_nodes(&mut self, arguments: &Apply, file: &ClusterFile) -> Outcome<()> {
+        self.names.extend(file.names.iter().map(|(node, name)| (*node, String::from(*name))));
+
+        let ignored = self.ignored(arguments, file)?;
         let mut failures = Vec::new();
         for node in file.nodes.iter().filter(|node| !ignored.contains(node)) {
-            let advice = if hosts.survey.own().sees(*node).is_some() {
+            let advice = if self.survey.own().sees(*node).is_some() {
                 format!("; `--skip {node}` leaves it out")
             } else {
                 String::new()
             };
-            failures.extend(hosts.log_in(arguments, file, *node, &mut password)?.map(|why| why + &advice));
+            failures.extend(self.log_in(arguments, file, *node)?.map(|why| why + &advice));
         }
-        let leaving = hosts.survey.leaving(&file.nodes);
+        let leaving = self.survey.leaving(&file.nodes);
         for (named, _) in &arguments.ssh {
-            let node = hosts.find("--ssh", named, file)?;
+            let node = self.find("--ssh", named, file)?;
             if !file.nodes.contains(&node) && !leaving.contains(&node) {
                 return Err(unknown_node("--ssh", named));
             }
         }
         for (named, _) in &arguments.witness_instance {
-            let node = hosts.find("--witness-instance", named, file)?;
-            if node == own || !file.witnesses.contains(&node) && !leaving.contains(&node) {
-                let own = hosts.survey.own_name();
+            let node = self.find("--witness-instance", named, file)?;
+            if node == self.survey.local || !file.witnesses.contains(&node) && !leaving.contains(&node) {
+                let own = self.survey.own_name();
                 let expected = format!("another host in `witnesses`; for {own}, use `--instance`");
                 return Err(Failure::usage(format!("--witness-instance {named}: expected {expected}")));
             }
         }
         // A host that is being renumbered has answered under its new address.
-        let answered: Vec<_> = hosts.survey.hosts.values().filter_map(HostState::running_as).collect();
+        let answered: Vec<_> = self.survey.hosts.values().filter_map(HostState::running_as).collect();
         for node in leaving.into_iter().filter(|node| !ignored.contains(node) && !answered.contains(node)) {
-            let failure = hosts.log_in(arguments, file, node, &mut password)?;
+            let failure = self.log_in(arguments, file, node)?;
             failures
                 .extend(failure.map(|why| format!("{why}; if it is gone for good, add `--remove {node}`")));
         }
         // A host that was opened later may hear a node that the earlier ones do not.
-        for node in Vec::from_iter(hosts.sessions.keys().copied()) {
-            hosts.check_identity(node, file).map_err(Failure::refused)?;
+        for node in Vec::from_iter(self.sessions.keys().copied()) {
+            self.check_identity(node, file).map_err(Failure::refused)?;
         }
-        Remembered::of(hosts.survey.own()).store(&hosts.destinations, &hosts.defaults);
-        if failures.is_empty() { Ok(hosts) } else { Err(Failure::refused(failures.join("\n"))) }
+        Remembered::of(self.survey.own()).store(&self.destinations, &self.defaults);
+        if failures.is_empty() { Ok(()) } else { Err(Failure::refused(failures.join("\n"))) }
     }
 
     /// Drops the login to a host that is not the node that it has answered for.
@@ -310,13 +322,7 @@ impl Hosts {
     }
 
     /// Returns why a login has failed, if it has.
-    fn log_in(
-        &mut self,
-        arguments: &Apply,
-        file: &ClusterFile,
-        node: IpAddr,
-        password: &mut Option<String>,
-    ) -> Outcome<Option<String>> {
+    fn log_in(&mut self, arguments: &Apply, file: &ClusterFile, node: IpAddr) -> Outcome<Option<String>> {
         let value = |flag, pairs: &[(String, String)]| -> Outcome<Option<String>> {
             let mut value = None;
             for (named, given) in pairs {
@@ -364,7 +370,7 @@ impl Hosts {
         let mut failure = None;
         let mut wrong_host = None;
         for destination in &candidates {
-            match open_session(destination, password)
+            match open_session(destination, &mut self.password)
                 .and_then(|mut session| Ok((session.ask(&open)?, session)))
             {
                 Ok((state, _))

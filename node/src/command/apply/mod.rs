@@ -12,6 +12,7 @@
 //! | `host`, `trial`, `disk`, `script_store`, `staging`, `previous` | the other end, which runs as root |
 //! | `survey`, `copies`, `versions`, `plan`, `forecast` | what the hosts have, and the steps and moves that follow from it; all pure |
 //! | `preview`, `execute` | showing the steps, and taking them |
+//! | `undo` | the earlier files that `--undo` applies |
 //! | `beacons` | whether a pair that has been set up can fail over |
 
 mod beacons;
@@ -35,6 +36,7 @@ mod session;
 mod staging;
 mod survey;
 mod trial;
+mod undo;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -73,12 +75,14 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 const DUPLICATE_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Check, copy and load the configuration on all hosts, over ssh
-#[derive(Debug, clap::Args)]
+#[derive(Clone, Debug, clap::Args)]
 #[command(after_help = "Examples:
   # From your own machine, with a file that is kept in git
   standin --host admin@web1 apply repo/standin.toml
   # After editing /etc/standin/standin.toml on this host
   standin apply
+  # Go back to the files from before the last change
+  standin apply --undo
   # After replacing a dead host in `nodes`
   standin apply --remove 10.0.0.3 --ssh web4=admin@web4.example.com
   # Replace the cluster key
@@ -98,6 +102,9 @@ pub(crate) struct Apply {
     /// Replace the cluster key by a new one
     #[arg(long)]
     rotate_key: bool,
+    /// Restore the configuration and scripts from before the last run that changed them. A second undo redoes that run
+    #[arg(long, conflicts_with_all = ["file", "rotate_key"])]
+    undo: bool,
     /// Log in to a node at this ssh destination, now and later [default: its name if ssh has an entry for that, else its address]
     #[arg(long, value_name = "NODE=DESTINATION", value_parser = |text: &str| pair(text, parse_destination))]
     ssh: Vec<(String, String)>,
@@ -151,7 +158,8 @@ pub(crate) fn apply(arguments: &Apply, remote: Option<&Destination>, has_other_f
     };
     let unchanged =
         |failure: Failure| printable(Failure { what: failure.what + "\nNothing was changed.", ..failure });
-    let (goal, copies, mut hosts) = gather(arguments, remote).map_err(unchanged)?;
+    let gathered = if arguments.undo { undo::gather(arguments, remote) } else { gather(arguments, remote) };
+    let (goal, copies, mut hosts) = gathered.map_err(unchanged)?;
     let plan = plan::plan(&goal, &hosts.survey).map_err(Failure::refused).map_err(unchanged)?;
     let mut level = None;
     let mut without_beacons = None;
@@ -231,15 +239,9 @@ fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome<(Goal, Cop
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
     let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
     refuse_unsafe_files(&files, &hosts)?;
-    let scripts = read_scripts(&file, &mut hosts).map_err(Failure::refused)?;
-    let is_found =
-        |path: &str| scripts.get(&hosts.survey.local).is_some_and(|own| own.found.contains_key(path));
-    if let Some(unknown) = arguments.replace_script.iter().find(|path| !is_found(path)) {
-        let own = hosts.survey.own_name();
-        let expected = format!("the absolute path of a script on {own} that the configuration names");
-        return Err(Failure::usage(format!("--replace-script {unknown}: expected {expected}")));
-    }
     let local = hosts.survey.local;
+    let scripts = read_scripts(&file, local, &mut hosts).map_err(Failure::refused)?;
+    refuse_unknown_scripts(arguments, scripts.get(&local), hosts.survey.own_name())?;
     if is_checkout {
         checkout::refuse_other_scripts(&path, &script_paths(&file), scripts.get(&local), &mut hosts)?;
     }
@@ -278,6 +280,16 @@ fn refuse_unsafe_files(files: &Files, hosts: &Hosts) -> Outcome<()> {
     errors.is_empty().ok_or_else(|| Failure::config(errors.join("\n")))
 }
 
+/// Fails unless each `--replace-script` is among the `scripts` of the host from which they are copied.
+fn refuse_unknown_scripts(arguments: &Apply, scripts: Option<&Scripts>, host: &str) -> Outcome<()> {
+    let is_found = |path: &str| scripts.is_some_and(|scripts| scripts.found.contains_key(path));
+    if let Some(unknown) = arguments.replace_script.iter().find(|path| !is_found(path)) {
+        let expected = format!("the absolute path of a script on {host} that the configuration names");
+        return Err(Failure::usage(format!("--replace-script {unknown}: expected {expected}")));
+    }
+    Ok(())
+}
+
 /// Warns of each path that only a shell could resolve, and that is therefore not copied.
 fn warn_of_unresolved_paths(file: &ClusterFile, own: Option<&Scripts>, hosts: &mut Hosts) {
     let local = hosts.survey.local;
@@ -294,23 +306,26 @@ fn warn_of_unresolved_paths(file: &ClusterFile, own: Option<&Scripts>, hosts: &m
     }
 }
 
-/// Each node's copies of the scripts that the file names and the local node has.
-fn read_scripts(file: &ClusterFile, hosts: &mut Hosts) -> Result<BTreeMap<IpAddr, Scripts>, String> {
+/// Each node's copies of the scripts that the file names and the `source` has.
+fn read_scripts(
+    file: &ClusterFile,
+    source: IpAddr,
+    hosts: &mut Hosts,
+) -> Result<BTreeMap<IpAddr, Scripts>, String> {
     let mut all = BTreeMap::new();
-    let local = hosts.survey.local;
     // Beside an instance, `/etc/standin` has the scripts of another cluster.
     let takes_part = |node: &IpAddr| hosts.survey.hosts.get(node).is_some_and(|host| !host.is_instance);
-    if !takes_part(&local) {
+    if !takes_part(&source) {
         return Ok(all);
     }
     let others: Vec<_> =
-        file.nodes.iter().copied().filter(|node| *node != local && takes_part(node)).collect();
-    let own: Scripts = hosts.ask(local, &Request::ReadScripts(script_paths(file)))?;
+        file.nodes.iter().copied().filter(|node| *node != source && takes_part(node)).collect();
+    let own: Scripts = hosts.ask(source, &Request::ReadScripts(script_paths(file)))?;
     for node in others {
         let paths = own.found.keys().map(|path| (path.clone(), true)).collect();
         all.insert(node, hosts.ask(node, &Request::ReadScripts(paths))?);
     }
-    all.insert(local, own);
+    all.insert(source, own);
     Ok(all)
 }
 

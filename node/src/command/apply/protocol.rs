@@ -15,6 +15,7 @@ use standin_cluster::Status;
 use super::extras::{Access, Extras};
 use super::files::Files;
 use super::sealing::{PublicKey, Sealed};
+use super::undo::Choice;
 use super::versions::History;
 use crate::command::preflight::other_holders::Occupied;
 use crate::runtime::cluster_key::{Key, Label};
@@ -99,6 +100,12 @@ pub(super) enum Request {
     IsFile(String),
     /// Answers with the SHA-256 of the regular file to which this path leads, or with none.
     HashScript(String),
+    /// Answers with a summary of each directory in `previous/`.
+    ListRuns,
+    /// Answers with the configuration and scripts in the directory of this name.
+    ReadRun(String),
+    /// This run is an undo. From now on, `Store` stores that too.
+    MarkUndo(Choice),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -204,7 +211,17 @@ pub(super) struct Trial {
     pub(super) loaded: BTreeSet<IpAddr>,
 }
 
-/// `apply.json` in the state directory: what the hosts may no longer show of an interrupted run.
+/// `apply.json` in the state directory.
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredRun {
+    #[serde(flatten)]
+    pub(super) unfinished: Unfinished,
+    /// What the run restores, if it is an undo. 0.8.0 ignores this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) undo: Option<Choice>,
+}
+
+/// What the hosts may no longer show of an interrupted run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Unfinished {

@@ -10,7 +10,7 @@ use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 
 use super::extras::{Access, Extras, own_directory, protect_hidden};
-use super::previous::Previous;
+use super::previous::{Previous, SCRIPTS};
 use super::protocol::{Record, Script, Scripts};
 use super::staging::{Staging, at};
 use super::versions::{HISTORY_MAX, History, continued, hash};
@@ -171,7 +171,7 @@ impl ScriptStore {
             }
             let below =
                 path.strip_prefix(own_directory()).map_err(|_| format!("{name} is in another directory"))?;
-            previous.save(path, Path::new("scripts").join(below))?;
+            previous.save(path, Path::new(SCRIPTS).join(below))?;
             staging.file(path, bytes, extras.access.get(name).unwrap_or(&Access::with_mode(0o700)))?;
             self.written.insert(name.clone(), bytes.clone());
         }
