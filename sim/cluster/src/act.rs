@@ -53,6 +53,7 @@ fn targets(world: &World<impl Simulated>, verb: &Verb) -> Vec<HostId> {
         Verb::Port(behind, _) => behind[..1].to_vec(),
         Verb::Restart(who)
         | Verb::Pin { who, .. }
+        | Verb::Drill { who, .. }
         | Verb::Beacons(who, _)
         | Verb::StartDrained(who, _)
         | Verb::Edit(who, _)
@@ -135,6 +136,7 @@ fn act_on(layout: &Layout, world: &mut World<impl Simulated>, host: HostId, verb
                 false => Request::Unpin { addresses: addresses(), node },
             });
         }
+        Verb::Drill { report, on, .. } => about(world, on.unwrap_or(host), &|node| report.request(node)),
         Verb::Stop(_) => {
             host::orders_mut(world, host).stopped = world.host(host).lives;
             world.restart_after_exit(host, false);

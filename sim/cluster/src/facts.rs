@@ -96,12 +96,13 @@ const PROBLEMS: [Named<NodeProblem>; 11] = [
     (|it| matches!(it, NodeProblem::FewerAddresses), "fewer-addresses"),
 ];
 
-const RISKS: [Named<Risk>; 10] = [
+const RISKS: [Named<Risk>; 11] = [
     (|it| matches!(it, Risk::NoSpareVote { .. }), "no-spare-vote"),
     (|it| matches!(it, Risk::QuorumDependsOn { .. }), "quorum-depends-on-node"),
     (|it| matches!(it, Risk::NoStandby { .. }), "no-standby"),
     (|it| matches!(it, Risk::Flapping { .. }), "flapping"),
     (|it| matches!(it, Risk::FailedStart { .. }), "failed-start"),
+    (|it| matches!(it, Risk::FailedDrill { .. }), "failed-drill"),
     (|it| matches!(it, Risk::SlowLink { .. }), "slow-link"),
     (|it| matches!(it, Risk::CannotRestart { .. }), "cannot-restart"),
     (|it| matches!(it, Risk::NoRoute { .. }), "no-route"),

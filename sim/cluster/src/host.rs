@@ -10,6 +10,7 @@ mod routes;
 pub(super) mod shared_history;
 mod stored;
 mod stored_drain;
+mod stored_drills;
 pub(super) mod systemd;
 pub(crate) mod verdicts;
 mod wiring;
@@ -43,6 +44,8 @@ use self::routes::sync_routes;
 pub(super) use self::stored::Files;
 use self::stored_drain::store_drain;
 pub(super) use self::stored_drain::{DRAINED, stored_drain};
+use self::stored_drills::store_drills;
+pub(super) use self::stored_drills::stored_drills;
 use self::systemd::Systemd;
 pub(super) use self::wiring::world;
 use super::beacons::{self, Dropped};
@@ -243,6 +246,11 @@ pub(super) fn stored_list(world: &World<impl Simulated>, host: HostId) -> Option
     node_list_file::parse(std::str::from_utf8(bytes).ok()?).ok()
 }
 
+/// Whether a daemon has seen the end of the cluster's start-up since its host has booted.
+pub(super) fn has_seen_start_up(world: &World<impl Simulated>, host: HostId) -> bool {
+    files(world, host).started_in == Some((host, world.host(host).disk.reboots))
+}
+
 /// The limit for long grants on a disk, and its allowance.
 pub(super) fn stored_grant_limit(disk: &Disk) -> [Duration; 2] {
     let (numbers, _) = disk.read(GRANT_LIMIT).unwrap_or_default().as_chunks();
@@ -296,6 +304,7 @@ impl Translator<Cluster> for Layout {
         startup.beacon_record = Some(files.beacon_record.clone());
         startup.last_held.clone_from(&files.last_held);
         startup.failed_starts.clone_from(&files.failed_starts);
+        startup.failed_drills = stored_drills(disk).unwrap_or_default();
         if self.forget_failed_starts.contains(&host) {
             startup.plants = Plants::with(Plant::FailedStartIsForgotten);
             // A planted bug would turn them off, but this setting concerns only services.
@@ -319,6 +328,7 @@ impl Translator<Cluster> for Layout {
         match job {
             Job::ReadNodeList => Some(DiskJob::Read(NODE_LIST.to_owned())),
             Job::StoreDrain(record) => Some(store_drain(record.as_ref())),
+            Job::StoreFailedDrills(failures) => Some(store_drills(failures)),
             Job::StorePauseVersion(version) => {
                 Some(DiskJob::Replace(PAUSE_VERSION.to_owned(), version.to_le_bytes().to_vec()))
             }
@@ -535,6 +545,7 @@ impl<M: Simulated> HostModel<M> for Layout {
             Job::RemoveCopy(_)
             | Job::WriteNodeList(_)
             | Job::StoreDrain(_)
+            | Job::StoreFailedDrills(_)
             | Job::StorePauseVersion(_)
             | Job::StoreGrantLimit { .. } => return Some(what),
             Job::Relayed { .. } => unreachable!("no simulated host relays anything"),

@@ -196,6 +196,8 @@ impl Kit for ClusterKit {
         (Plant::UnfencedSocketsAreKept.name(), 2_000),
         (Plant::PromotionDoesNotWait.name(), 2_000),
         (Plant::IsolatedHostIsPromoted.name(), 2_000),
+        (Plant::FailedDrillIsIgnored.name(), 2_000),
+        (Plant::FailedDrillIsForgotten.name(), 2_000),
     ];
     const RARE_PLANTS: &'static [&'static str] = &[
         Plant::RestartedVoterObeys.name(),
@@ -209,6 +211,7 @@ impl Kit for ClusterKit {
         Plant::StartCountsAsAvailable.name(),
         Plant::StallCountsAsSilence.name(),
         Plant::FailedStartIsForgotten.name(),
+        Plant::FailedDrillBarsFailover.name(),
         Plant::ServiceIsNeverRetried.name(),
         Plant::UnpinForgetsTheGroup.name(),
         Plant::PairLeaseIsForgotten.name(),

@@ -57,6 +57,7 @@ fn in_verb(verb: &Verb) -> Vec<Name> {
         | Verb::ClientsClose(address, _)
         | Verb::PointProvider(address, _) => vec![Name::Address(*address)],
         Verb::Pin { addresses, .. } => addresses.iter().copied().map(Name::Address).collect(),
+        Verb::Drill { report, .. } => report.address().into_iter().map(Name::Address).collect(),
         Verb::Connection(_, connection, _) => vec![Name::Address(connection.server.ip())],
         Verb::Check(_, name, _) | Verb::Service(_, name, _) | Verb::HangService(_, name) => {
             vec![Name::Check(name.clone())]

@@ -77,6 +77,9 @@ fn actions_and_what_undoes_them_are_read_as_they_print() {
         "provider-slow n0 2s and provider-late n1 500ms and provider-busy n2 50s and provider-point 10.1.0.10 n2",
         "pause-moves n0 for 30s and resume-moves n1 and drain-persistently n1 for 9s force on n0",
         "fence-defeat n0 and fence-restore all and announcements-drop n1 and announcements-pass all",
+        "drill-fail 10.1.0.10 n1 and drill-fail fd01::10 all takeover on n0",
+        "drill-pass 10.1.0.10 n1 and drill-pass 10.1.0.10 all untested on n0",
+        "drill-forget 10.1.0.10 n1 and drill-forget all all on n0",
         "message-cost n0 2ms and message-cost all off",
     ];
     for text in all {

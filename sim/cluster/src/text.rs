@@ -64,6 +64,7 @@ fn job(job: &Job) -> String {
         Job::DestroyConnections { place, all: true } => format!("of {}", place.address),
         Job::DestroyConnections { place, .. } => format!("that can send without {}", place.address),
         Job::StoreKeptConnections(all) => format!("of {}", addresses(all.keys().copied())),
+        Job::StoreFailedDrills(all) => format!("of {}", addresses(all.iter().map(|failure| failure.address))),
         Job::WatchConnections(place) | Job::CloseConnections(place) => format!("of {}", place.address),
         Job::UnwatchConnections(address) | Job::SetCleanup { address, .. } => format!("of {address}"),
         Job::Announce { interface, address } => format!("{address} on {interface}"),
@@ -152,6 +153,9 @@ fn request(request: &Request) -> String {
         | Request::DrainPersistently { node, .. }
         | Request::Pin { node, .. }
         | Request::Unpin { node, .. }
+        | Request::DrillFailed { node, .. }
+        | Request::DrillPassed { node, .. }
+        | Request::ForgetDrills { node, .. }
         | Request::Undrain { node, .. } => {
             format!("{} node {node}", variant(request))
         }

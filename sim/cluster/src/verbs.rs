@@ -1,12 +1,13 @@
 //! What operators and hosts can do to a cluster, beyond the world's faults: the actions, their words and what undoes them.
 
 mod display;
+mod drills;
 
 use std::net::{IpAddr, SocketAddr};
 
 use standin_base::text::{Piece, Problem};
 use standin_base::time::Duration;
-use standin_cluster::{Config, Connection, Maintenance};
+use standin_cluster::{Config, Connection, DrillStage, Maintenance};
 use standin_sim_engine::kit_helpers::{self, ip_address, optional, take_rest, usual_address};
 use standin_sim_engine::scenario::words::{Words, unknown};
 use standin_sim_engine::world::fault::Target;
@@ -14,6 +15,7 @@ use standin_sim_engine::world::firewall::Firewall;
 use standin_sim_engine::world::ids::{HostId, Net};
 use standin_sim_engine::world::scripts::ScriptFault;
 
+use self::drills::DrillReport;
 use super::beacons::Dropped;
 use super::firewall;
 use super::host::systemd::UnitEvent;
@@ -48,6 +50,9 @@ pub(super) const VERBS: &[&str] = &[
     "move",
     "pin",
     "unpin",
+    "drill-fail",
+    "drill-pass",
+    "drill-forget",
     "add-connection",
     "remove-connection",
     "list-connections",
@@ -179,6 +184,11 @@ pub(crate) enum Verb {
         addresses: Vec<IpAddr>,
         who: Target,
         is_pinned: bool,
+        on: Option<HostId>,
+    },
+    Drill {
+        report: DrillReport,
+        who: Target,
         on: Option<HostId>,
     },
     /// Registers a connection (true), or forgets it.
@@ -321,6 +331,22 @@ fn verb(first: Piece<'_>, words: &mut Words<'_, '_>) -> Result<Verb, Problem> {
         "pin" | "unpin" => {
             let addresses = if words.take_if("all") { Vec::new() } else { address_list(words)? };
             Verb::Pin { addresses, who: words.who()?, is_pinned: first.text == "pin", on: on(words)? }
+        }
+        "drill-fail" => {
+            let address = ip_address(words)?;
+            let who = words.who()?;
+            let stage = if words.take_if("takeover") { DrillStage::Takeover } else { DrillStage::Test };
+            Verb::Drill { report: DrillReport::Failed { address, stage }, who, on: on(words)? }
+        }
+        "drill-pass" => {
+            let address = ip_address(words)?;
+            let who = words.who()?;
+            let tested = !words.take_if("untested");
+            Verb::Drill { report: DrillReport::Passed { address, tested }, who, on: on(words)? }
+        }
+        "drill-forget" => {
+            let address = if words.take_if("all") { None } else { Some(ip_address(words)?) };
+            Verb::Drill { report: DrillReport::Forgotten { address }, who: words.who()?, on: on(words)? }
         }
         "add-connection" | "remove-connection" => {
             let (host, server) = (words.host()?, socket(words)?);
@@ -526,6 +552,9 @@ impl Verb {
                 Self::Undrain { whom, state: Maintenance::Drained, on }
             }
             Self::Clone(_, host) => Self::Unclone(host),
+            Self::Drill { report: DrillReport::Failed { address, .. }, who, on } => {
+                Self::Drill { report: DrillReport::Forgotten { address: Some(address) }, who, on }
+            }
             Self::PauseMoves(host, _) => Self::ResumeMoves(host),
             Self::Connection(host, connection, true) => Self::Connection(host, connection, false),
             Self::Check(who, name, Some(_)) => Self::Check(who, name, None),

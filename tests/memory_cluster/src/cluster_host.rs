@@ -61,9 +61,10 @@ impl Host {
             Job::ReadNodeList => Done::Read(self.read(NODE_LIST)),
             Job::WriteNodeList(text) => self.write(NODE_LIST, text),
             Job::WriteSerial(text) => self.write(SERIAL, text),
-            Job::StoreDrain(_) | Job::StorePauseVersion(_) | Job::StoreGrantLimit { .. } => {
-                Done::Written(Ok(()))
-            }
+            Job::StoreDrain(_)
+            | Job::StoreFailedDrills(_)
+            | Job::StorePauseVersion(_)
+            | Job::StoreGrantLimit { .. } => Done::Written(Ok(())),
             Job::AttachPacketFence { .. } => Done::PacketFence(Ok(())),
             Job::LoadConfig => Done::Config(Ok(self.config.clone().into())),
             Job::SyncRoutes(_) => Done::Routes(Vec::new()),

@@ -63,6 +63,8 @@ pub(super) const PROMISES: &[Promise] = &[
     ("alarm-follows-checks", "placement", "docs/guides/health-checks.md, Checks for one address"),
     ("move-arrives", "placement", "docs/reference/configuration.md, All options"),
     ("pinned-address-stays", "placement", "docs/reference/standin-command.md, `unpin`"),
+    ("failed-drill-is-avoided", "failed-drills", "docs/guides/placement.md, Ranks"),
+    ("failed-drill-is-a-risk", "failed-drills", "docs/guides/placement.md, Ranks"),
     ("reload-leaves-a-server", "reloads", "docs/guides/change-configuration.md, New and changed checks"),
     ("refusal-is-needed", "reloads", "docs/guides/change-configuration.md, New and changed checks"),
     ("untested-check-is-not-up", "reloads", "docs/guides/change-configuration.md, New and changed checks"),

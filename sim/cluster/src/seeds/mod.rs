@@ -12,6 +12,7 @@ mod clones;
 mod demotions;
 mod dense_changes;
 mod drill;
+mod failed_drills;
 mod families;
 mod first;
 mod force;
@@ -83,7 +84,7 @@ const fn when(is_possible: bool, weight: u64) -> u64 {
     if is_possible { weight } else { 0 }
 }
 
-const SEQUENCES: [Sequence; 87] = [
+const SEQUENCES: [Sequence; 88] = [
     sequence("add-nodes", |it| when(!it.spares().is_empty(), 10 * it.spares().len() as u64), membership::add),
     sequence("remove-nodes", |it| when(it.nodes.len() > 1, it.nodes.len() as u64), membership::remove),
     sequence(
@@ -219,6 +220,7 @@ const SEQUENCES: [Sequence; 87] = [
     sequence(lost_router::NAME, |_| 0, lost_router::lost_router),
     sequence(paths::LONG_DATAGRAMS, |_| 0, paths::lose_long_datagrams),
     sequence(long_outages::NAME, |_| 0, long_outages::long_outage),
+    sequence(failed_drills::NAME, |_| 0, failed_drills::failed_drill),
     // Seed 42 draws the last one.
     sequence("host-failures", |it| when(it.nodes.len() > 1, 5), operations::host_failures),
 ];
@@ -279,6 +281,8 @@ pub(super) fn draw_sequences(
     founding::draw(&mut script, rng.clone().bits(), &allowed);
     beacons::draw_never_passed(&mut script, rng.clone().bits(), &allowed);
     paths::draw_long_datagrams(&mut script, rng.clone().bits(), &allowed);
+    let drill_seed = rng.clone().bits();
+    failed_drills::draw(&mut script, drill_seed, &allowed);
     while script.now < time.end {
         let weights = SEQUENCES.iter().map(|one| when(wanted.contains(&one.name), (one.weight)(&script)));
         let mut left = rng.below(weights.clone().sum());
@@ -293,5 +297,6 @@ pub(super) fn draw_sequences(
         script.end();
     }
     long_outages::draw(&mut script, rng.bits(), &allowed);
+    failed_drills::draw_background(&mut script, drill_seed, &allowed, time.start);
     script.steps
 }

@@ -43,6 +43,7 @@ fn every_family_and_verb_is_drawn_and_reads_back_as_a_scenario() {
             "found-cluster" => Some("mark-founder"),
             "late-network" => Some("interface-rename"),
             "lasting-fault" => Some("default-route-del"),
+            "failed-drill" => Some("drill-pass"),
             "lost-router" => Some("gateway-stale"),
             _ => None,
         };

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use standin_cluster::{Connection, Maintenance};
+use standin_cluster::{Connection, DrillStage, Maintenance};
 use standin_sim_engine::scenario::words::word_of;
 use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::scripts::ScriptFault;
 
-use super::{Action, Edit, STATES, SWITCH, Verb, Whom};
+use super::{Action, DrillReport, Edit, STATES, SWITCH, Verb, Whom};
 use crate::beacons::Dropped;
 use crate::firewall;
 use crate::provider::ProviderFault;
@@ -74,6 +74,17 @@ impl fmt::Display for Verb {
                 write!(f, "{} {list} {who}{}", if *is_pinned { "pin" } else { "unpin" }, on(at))
             }
             Self::Move { address, to, on: at } => write!(f, "move {address} {to}{}", on(at)),
+            Self::Drill { report: DrillReport::Failed { address, stage }, who, on: at } => {
+                let stage = if *stage == DrillStage::Takeover { " takeover" } else { "" };
+                write!(f, "drill-fail {address} {who}{stage}{}", on(at))
+            }
+            Self::Drill { report: DrillReport::Passed { address, tested }, who, on: at } => {
+                write!(f, "drill-pass {address} {who}{}{}", if *tested { "" } else { " untested" }, on(at))
+            }
+            Self::Drill { report: DrillReport::Forgotten { address }, who, on: at } => {
+                let address = address.map_or_else(|| "all".to_owned(), |address| address.to_string());
+                write!(f, "drill-forget {address} {who}{}", on(at))
+            }
             Self::Connection(host, Connection { server, client, .. }, add) => {
                 write!(f, "{}-connection {host} {server} {client}", if *add { "add" } else { "remove" })
             }

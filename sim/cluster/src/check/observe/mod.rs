@@ -3,6 +3,7 @@
 pub(super) mod assumptions;
 pub(super) mod calm;
 pub(super) mod client_link;
+pub(super) mod drills;
 pub(super) mod eligibility;
 pub(super) mod faults;
 pub(super) mod founding;

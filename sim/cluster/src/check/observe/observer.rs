@@ -14,6 +14,7 @@ use standin_sim_engine::world::time::Moment;
 use super::assumptions::Assumptions;
 use super::calm::Calms;
 use super::client_link::{ClientLink, is_still_cut_off};
+use super::drills::Drills;
 use super::eligibility::Eligibility;
 use super::host_set::{HostSet, Numbering};
 use super::lists::Lists;
@@ -193,6 +194,7 @@ pub(crate) struct Observer {
     pub(crate) assumptions: Assumptions,
     pub(crate) requests: Requests,
     pub(crate) pauses: Pauses,
+    pub(crate) drills: Drills,
     pub(crate) never_passed: NeverPassed,
     pub(crate) calms: Calms,
     /// In the order of [`World::watched`].
@@ -226,6 +228,7 @@ impl Observer {
             numbering: Numbering::new(layout.clone()),
             requests: Requests::new(count),
             pauses: Pauses::default(),
+            drills: Drills::default(),
             never_passed: NeverPassed::default(),
             calms: Calms::default(),
             layout,
@@ -258,6 +261,7 @@ impl Observer {
         self.refresh_lists(world);
         self.refresh_assumptions(world);
         self.requests.refresh(&self.layout, world);
+        self.drills.refresh(&self.layout, &self.hosts, world);
         let are_reliable = self.hosts.all.iter().all(|it| it.daemon.value != Daemon::Unreliable);
         if let Some(from) = self.pauses.refresh(world, are_reliable).and_then(|asked| self.horizon(asked)) {
             self.spread_pause(from);
@@ -429,6 +433,7 @@ impl Observer {
             it.has_kernel_fence = host::active_config(world, host).fence == Some(Fence::Kernel);
             it.founders = self.numbering.set_of(crate::founders::read(&there.disk));
             self.requests.started(world, host);
+            self.drills.started(world, host);
             let stored =
                 host::stored_list(world, host).map(|list| self.numbering.set_of(list.voter_addresses()));
             self.membership.started(host, stored, host::files(world, host).list_replacements);
@@ -442,6 +447,7 @@ impl Observer {
         let (now, active) = (world.now(), host::as_written(&self.layout, host::active_config(world, host)));
         let nodes = self.numbering.set_of(active.nodes.iter().copied());
         self.hosts.long_timing = self.hosts.long_timing.max(long_timing(&active));
+        self.drills.loaded(host, &active, self.layout.address(host));
         // Equal files are shared, so that they can be compared by their pointers.
         let known = self.hosts.all.iter().map(|it| &it.file).find(|file| ***file == active).cloned();
         let (file, it) = (known.unwrap_or_else(|| Rc::new(active)), &mut self.hosts.all[host.index()]);

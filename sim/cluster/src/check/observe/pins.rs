@@ -57,7 +57,17 @@ impl Pins {
 
     /// Whether one of these addresses may have been pinned at any time since `from`.
     pub(crate) fn may_be_pinned(&self, addresses: &[IpAddr], from: Moment) -> bool {
-        let has_ended = |pin: &PinRequest, address: &IpAddr| {
+        self.lasting(addresses, from).next().is_some()
+    }
+
+    /// The same, on this host.
+    pub(crate) fn may_be_pinned_on(&self, host: HostId, addresses: &[IpAddr], from: Moment) -> bool {
+        self.lasting(addresses, from).any(|pin| pin.host == host)
+    }
+
+    /// The moves and pins of these addresses that no `unpin` had surely ended by `from`.
+    fn lasting(&self, addresses: &[IpAddr], from: Moment) -> impl Iterator<Item = &PinRequest> {
+        let has_ended = move |pin: &PinRequest, address: &IpAddr| {
             self.unpins().any(|unpin| {
                 unpin.host == pin.host
                     && unpin.addresses.contains(address)
@@ -65,8 +75,8 @@ impl Pins {
                     && unpin.done.is_some_and(|done| done <= from)
             })
         };
-        let mut pins = self.0.iter().filter(|one| one.kind != Kind::Unpin);
-        pins.any(|pin| {
+        let pins = self.0.iter().filter(|one| one.kind != Kind::Unpin);
+        pins.filter(move |pin| {
             addresses.iter().any(|address| pin.addresses.contains(address) && !has_ended(pin, address))
         })
     }

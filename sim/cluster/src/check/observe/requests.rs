@@ -187,10 +187,7 @@ impl Requests {
         on: HostId,
         request: &Request,
     ) -> Option<Subject> {
-        let named = |node| match world.host(on).cluster()?.node_list() {
-            Some(list) => layout.host_at(list.get(Member(node))?.address),
-            None => (host::number_after_start(world, on) == Some(node)).then_some(on),
-        };
+        let named = |node| named_host(layout, world, on, node);
         let (kind, node, state, seconds) = match *request {
             Request::Move { address, node, .. } => {
                 self.moves.push(Move { address, to: named(node)?, on, asked: world.now(), answer: None });
@@ -303,8 +300,21 @@ impl Requests {
     }
 }
 
+/// The host that a request to the daemon of `on` means by a node number.
+pub(super) fn named_host(
+    layout: &Layout,
+    world: &World<impl Simulated>,
+    on: HostId,
+    node: u32,
+) -> Option<HostId> {
+    match world.host(on).cluster()?.node_list() {
+        Some(list) => layout.host_at(list.get(Member(node))?.address),
+        None => (host::number_after_start(world, on) == Some(node)).then_some(on),
+    }
+}
+
 /// These addresses, and the others of their groups in any host's file.
-fn with_groups(world: &World<impl Simulated>, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
+pub(super) fn with_groups(world: &World<impl Simulated>, addresses: &[IpAddr]) -> BTreeSet<IpAddr> {
     let files = world.members().filter_map(|host| Some(world.host(host).cluster()?.config()));
     let groups = files.flat_map(|file| addresses.iter().flat_map(|address| group_of(file, *address)));
     groups.chain(addresses.iter().copied()).collect()

@@ -80,6 +80,16 @@ impl<'a> Demands<'a> {
                 .all(|check| check.serve_last || self.is_up(host, &check.name, from) == Some(true))
     }
 
+    /// Whether all checks with a weight have surely been up on a host since `from`.
+    pub(super) fn passes_weighted_checks(&self, host: HostId, from: Moment) -> bool {
+        self.weights.keys().all(|check| self.is_up(host, check, from) == Some(true))
+    }
+
+    /// Whether the checks have surely added less to the priority of `host` since `from` than to that of `other`.
+    fn weighs_less(&self, host: HostId, other: HostId, from: Moment) -> bool {
+        self.weight(host, from).end() < self.weight(other, from).start()
+    }
+
     pub(super) fn has_scores(&self) -> bool {
         !self.priority.is_empty() || !self.weights.is_empty()
     }
@@ -93,19 +103,25 @@ impl<'a> Demands<'a> {
     /// Whether weighted checks may have been down on a pair's holder since `from`, so that its partner's score was higher.
     pub(super) fn may_be_outweighed(&self, holder: HostId, partner: HostId, from: Moment) -> bool {
         self.preempt
-            && self.weights.keys().any(|check| self.is_up(holder, check, from) != Some(true))
+            && !self.passes_weighted_checks(holder, from)
             && self.score(partner, from).end() > self.score(holder, from).start()
     }
 
     /// The scores that a host may have had since `from`.
     fn score(&self, host: HostId, from: Moment) -> RangeInclusive<i32> {
         let priority = self.priority.get(&self.seen.layout.address(host)).map_or(100, |own| i32::from(*own));
+        let weight = self.weight(host, from);
+        (priority + weight.start()).clamp(1, 254)..=(priority + weight.end()).clamp(1, 254)
+    }
+
+    /// What the checks may have added to its priority.
+    fn weight(&self, host: HostId, from: Moment) -> RangeInclusive<i32> {
         let [least, most] = [false, true].map(|in_doubt| {
             let added = self.weights.iter().map(|(check, weight)| {
                 let is_up = self.is_up(host, check, from).unwrap_or(in_doubt);
                 i32::from(if is_up { *weight.max(&0) } else { *weight.min(&0) })
             });
-            (priority + added.sum::<i32>()).clamp(1, 254)
+            added.sum::<i32>()
         });
         least..=most
     }
@@ -141,7 +157,13 @@ pub(super) fn check_holder(
         return Ok(());
     };
     let own = *demands.score(holder, from).end();
-    let scores = able(waited).iter().map(|host| (*demands.score(host, from).start(), host)).max();
+    // After a failed drill, a host competes only if the checks are worse on all others that can serve.
+    let competes = |host: HostId| {
+        let is_worse = |other| seen.obstacle(other, from).is_some() || demands.weighs_less(other, host, from);
+        !seen.drills.may_have_failed(host, &demands.group, waited) || nodes.without(host).iter().all(is_worse)
+    };
+    let scores =
+        able(waited).filter(competes).iter().map(|host| (*demands.score(host, from).start(), host)).max();
     scores.filter(|(score, _)| *score > own).map_or(Ok(()), |(score, best)| {
         let what = format!("{holder} serves {address} with a score of {own}, although {best} has {score}");
         Err(Violation::liveness("highest-score-serves", what))

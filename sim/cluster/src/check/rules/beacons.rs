@@ -243,6 +243,7 @@ impl Beacons {
                 && seen.is_eligible(host, from)
                 && demands.are_met(host, from)
                 && !demands.may_be_outweighed(host, other, from)
+                && !seen.drills.may_yield(world, host, &group, from)
                 && !group.is_empty()
                 && group.iter().all(is_senior),
         )

@@ -108,6 +108,7 @@ impl Rule for LastHolder {
             && before(world.now(), WAIT).is_some_and(|from| end >= from)
             && calm.nodes.iter().all(is_undisturbed)
             && !seen.requests.may_be_drained(last, calm.from)
+            && !seen.drills.may_have_failed(last, &[*address], calm.from)
             && !seen.requests.was_moved(&[*address])
             && file.keep_connections > Duration::ZERO
             && !file.return_home

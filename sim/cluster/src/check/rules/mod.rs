@@ -10,6 +10,7 @@ mod clients;
 mod clocks;
 mod deaths;
 mod downtime;
+mod failed_drills;
 mod forced;
 mod founding;
 mod green_light;
@@ -123,5 +124,6 @@ fn invariants<M: Simulated>(layout: &Rc<Layout>) -> Vec<Box<dyn Checker<M>>> {
         RuleChecker::<life_cycle::LifeCycle>::boxed(&observer, false),
         RuleChecker::<router_watch::RouterWatch>::boxed(&observer, false),
         RuleChecker::<verdicts::Verdicts>::boxed(&observer, false),
+        RuleChecker::<failed_drills::FailedDrills>::boxed(&observer, false),
     ]
 }

@@ -127,15 +127,20 @@ impl Placement {
         for one in file.addresses.iter().filter(|one| !one.prefer.is_empty()) {
             let mut preferred = one.prefer.iter().filter_map(|node| seen.layout.host_at(*node));
             let demands = Demands::of(seen, file, one.address);
-            let best = preferred.find(|host| {
-                nodes.contains(*host) && seen.obstacle(*host, from).is_none() && demands.are_met(*host, from)
+            let Some(host) = server(world, nodes, one.address) else { continue };
+            let group = group_of(file, one.address);
+            // A host that has failed a drill keeps the address, but does not get it.
+            let best = preferred.find(|node| {
+                nodes.contains(*node)
+                    && seen.obstacle(*node, from).is_none()
+                    && demands.are_met(*node, from)
+                    && (*node == host || !seen.drills.has_failed(*node, &group, from))
             });
-            let (Some(best), Some(host)) = (best, server(world, nodes, one.address)) else { continue };
-            if host == best || demands.has_scores() {
+            let Some(best) = best else { continue };
+            if host == best || demands.has_scores() || seen.drills.may_have_failed(best, &group, from) {
                 continue;
             }
             // The manual does not say which address of a group decides.
-            let group = group_of(file, one.address);
             let mut rivals = file.addresses.iter().filter(|other| group.contains(&other.address));
             let is_unanimous = rivals.all(|other| other.prefer.is_empty() || other.prefer == one.prefer);
             let may_wait = is_claimed(file, &group) && provider::may_lack_answer(world, best, from);

@@ -155,6 +155,7 @@ impl Reloads {
         if !seen.is_undisturbed(from)
             || seen.may_be_paused(nodes, from)
             || !seen.requests.moves.is_empty()
+            || !seen.drills.is_steady(from)
             || !nodes.iter().all(is_plain)
         {
             return Ok(());

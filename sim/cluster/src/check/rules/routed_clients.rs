@@ -92,7 +92,8 @@ impl RoutedClients {
     ) -> Verdict {
         let is_agreed =
             || seen.agreed(from).is_some_and(|(nodes, _)| nodes.contains(host) && nodes.contains(other));
-        let (invariant, fault) = if serves_last_apart(seen, host, other, from) {
+        let is_degraded = serves_last_apart(seen, host, other, from);
+        let (invariant, fault) = if is_degraded {
             (YIELDS, "with a check that is down")
         } else if is_cut_off(seen, host, other, from) && is_agreed() {
             (FAILS_OVER, "without reaching the gateway")
@@ -105,6 +106,12 @@ impl RoutedClients {
                 && !world.is_added_by_hand(host, address)
                 && Demands::of(seen, &seen.hosts.get(host).file, address).are_met(other, from)
             {
+                // Beacons carry only ranks, and a failed drill makes the partner a last resort too.
+                let group = group_of(&seen.hosts.get(other).file, address);
+                if is_degraded && seen.drills.may_have_failed(other, &group, from) {
+                    continue;
+                }
+
                 let what = format!("{host} has {address} {fault}, although {other} can serve it");
                 return Err(invariant(what));
             }
@@ -166,6 +173,7 @@ impl RoutedClients {
                 && seen.is_eligible(host, from)
                 && demands.are_met(host, from)
                 && !(file.return_home || demands.may_preempt(host, from))
+                && !seen.drills.may_yield(world, host, &group_of(file, address), from)
                 && !seen.requests.was_moved(&group_of(file, address))
                 && !world.is_added_by_hand(host, address),
         )

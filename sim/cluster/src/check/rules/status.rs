@@ -23,7 +23,7 @@ use crate::daemon::{RunsCluster as _, Simulated};
 use crate::{host, provider};
 
 /// Beyond the usual reaction: the time until streams are open again.
-const RECONNECTED: Duration = Duration::from_secs(5);
+pub(super) const RECONNECTED: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct TrueStatus {
@@ -116,6 +116,10 @@ fn false_alarm(
                 || failing.is_empty() && addresses.iter().any(|address| has_standby(node.address, address))
         } else if let Risk::NoSpareVote { voting, .. } = risk {
             nodes.iter().count() > *voting as usize
+        } else if let Risk::FailedDrill { node, addresses, .. } = risk {
+            seen.layout.host_at(node.address).is_some_and(|host| {
+                addresses.iter().any(|address| !seen.drills.may_have_failed(host, &[*address], from))
+            })
         } else if let Risk::Flapping { .. } = risk {
             seen.steps == 0
         } else {

@@ -2,6 +2,7 @@
 
 mod alarms;
 mod beacons;
+mod drills;
 mod exceptions;
 mod lists;
 mod oracle;
@@ -48,7 +49,8 @@ macro_rules! proofs_in {
 }
 
 proofs_in!(
-    alarms, beacons, lists, oracle, outages, placement, protocol, reloads, reports, services, verdicts
+    alarms, beacons, drills, lists, oracle, outages, placement, protocol, reloads, reports, services,
+    verdicts
 );
 
 fn run_proofs(proofs: &[Proof]) {

@@ -131,6 +131,7 @@ impl<M: Simulated> Wire<'_, M> {
                 seen.hosts.get(*it).daemon.was(Daemon::Running, from) && seen.is_eligible(*it, from)
             })
             && seen.client_link.is_prompt(from)
+            && !seen.drills.may_yield(self.world, host, &[address], from)
             && group_of(&seen.hosts.get(host).file, address).len() == 1;
         require(
             !must_keep,
