@@ -19,7 +19,7 @@ use crate::command::failure::{Failure, USAGE};
 use crate::command::interruption::is_interrupted;
 
 /// [`Login::keep_alive`] sends an empty line this often.
-pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 /// A host gives up after a longer silence, since the other end may have lost power.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
 
@@ -154,7 +154,7 @@ impl Login {
         self.address
     }
 
-    /// From now on, sends an empty line every [`KEEPALIVE_INTERVAL`].
+    /// From now on, sends an empty line every few seconds.
     pub(crate) fn keep_alive(&self) -> Result<(), String> {
         let input = Arc::downgrade(&self.input);
         start_thread(move || {
@@ -204,12 +204,6 @@ impl Login {
         // A program that waits for its reader would never end.
         self.lines = sync_channel(0).1;
         self.child.wait().ok()?.code()
-    }
-
-    /// Ends ssh without waiting for the host.
-    pub(crate) fn kill(&mut self) {
-        let _ = self.child.kill();
-        self.wait();
     }
 }
 

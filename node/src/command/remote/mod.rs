@@ -20,4 +20,4 @@ pub(crate) use self::arguments::own_arguments;
 pub(crate) use self::call::{Call, forward, has_terminal};
 pub(crate) use self::destination::{Destination, refuse_virtual_ip};
 pub(crate) use self::draft::Draft;
-pub(crate) use self::login::{KEEPALIVE_INTERVAL, Login, LoginError, Program, SILENCE_MAX};
+pub(crate) use self::login::{Login, LoginError, Program, SILENCE_MAX};
