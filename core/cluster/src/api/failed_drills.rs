@@ -3,7 +3,6 @@
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use standin_base::failure::Failure;
@@ -128,7 +127,7 @@ impl NodeStatus {
 
         Some(Risk::FailedDrill {
             node: self.name(),
-            addresses: self.failed_drills.iter().map(|drill| drill.address).collect::<Vec<_>>(),
+            addresses: self.failed_drills.iter().map(|drill| drill.address).collect(),
             seconds_ago: newest.seconds_ago,
             stage: newest.stage,
             problem: newest.problem.clone(),
@@ -175,6 +174,7 @@ fn age(seconds: u32) -> String {
 #[cfg(test)]
 mod tests {
     use alloc::vec;
+    use alloc::vec::Vec;
 
     use standin_base::failure::Ending;
 

@@ -3,7 +3,7 @@
 //! | this node | rank |
 //! |---|---|
 //! | has the group, or an operator moves it here | as usual |
-//! | hears other hosts for it, and all are known to be worse | as usual |
+//! | hears a host that is known to be worse and could get it, and no better one | as usual |
 //! | otherwise | last resort |
 //!
 //! The node lowers its own rank, so the leader needs neither its details nor this release. The second row exists because a last
@@ -22,6 +22,7 @@ use standin_leases::{Leases, Plant, Plants};
 
 use super::FailedDrills;
 use crate::addresses::Addresses;
+use crate::api::node_flags::NodeFlags;
 use crate::changes::Changed;
 use crate::health::criteria::Criteria;
 use crate::transport::peers::{Peer, Peers};
@@ -46,6 +47,7 @@ pub(super) struct Followed {
     holdings: Option<u64>,
     held: Vec<IpAddr>,
     leased_peers: usize,
+    unhealthy_peers: usize,
     cluster_started: bool,
 }
 
@@ -53,6 +55,15 @@ pub(super) struct Followed {
 struct Rival<'a> {
     peer: &'a Peer,
     failed_drills: BTreeSet<IpAddr>,
+}
+
+/// How a rival compares with this node as the host of a group. Of several rivals, the greatest decides.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Comparison {
+    /// It loses against a last resort anyway, or it has failed a drill too and nothing else.
+    Irrelevant,
+    Worse,
+    Better,
 }
 
 /// Whether an address is this node's. That outlasts a short lapse of the lease, so that a stall of the network moves nothing.
@@ -75,9 +86,12 @@ impl FailedDrills {
 
         let followed = &mut self.followed;
         let leased_peers = peers.iter().filter(|(_, peer)| peer.leased).count();
-        let mut has_changed =
-            followed.leased_peers != leased_peers || followed.cluster_started != cluster_started;
+        let unhealthy_peers = peers.iter().filter(|(_, peer)| is_unhealthy(peer)).count();
+        let mut has_changed = followed.leased_peers != leased_peers
+            || followed.unhealthy_peers != unhealthy_peers
+            || followed.cluster_started != cluster_started;
         followed.leased_peers = leased_peers;
+        followed.unhealthy_peers = unhealthy_peers;
         followed.cluster_started = cluster_started;
 
         if followed.holdings != Some(leases.changes()) {
@@ -113,7 +127,7 @@ impl Addresses {
         for group in groups.iter().filter(|group| !group.iter().any(|address| inputs.keeps(*address))) {
             let offered: Vec<IpAddr> =
                 group.iter().copied().filter(|address| lists.rank(*address) == Rank::Full).collect();
-            let is_needed = may_be_needed && self.are_all_worse(&rivals, &offered, lists, inputs.criteria);
+            let is_needed = may_be_needed && self.is_needed(&offered, &rivals, lists, inputs.criteria);
             if !is_needed {
                 lowered.extend(offered);
             }
@@ -123,35 +137,35 @@ impl Addresses {
         lowered
     }
 
-    /// Whether some rivals could get a group that this node offers as a last resort, and none of them is a better host.
-    fn are_all_worse(
-        &self,
-        rivals: &[Rival<'_>],
-        group: &[IpAddr],
-        own: &Lists,
-        criteria: &Criteria,
-    ) -> bool {
-        let Some(&first) = group.first() else { return false };
+    /// Whether a group could go to a worse host, and there is no better one.
+    fn is_needed(&self, group: &[IpAddr], rivals: &[Rival<'_>], own: &Lists, criteria: &Criteria) -> bool {
+        let comparisons = rivals.iter().map(|rival| self.compare(group, rival, own, criteria));
+        comparisons.max() == Some(Comparison::Worse)
+    }
 
-        let competes = |rival: &&Rival<'_>| {
-            group.iter().any(|address| rival.peer.lists.rank(*address) >= Rank::LastResort)
-        };
-        let is_worse = |rival: &Rival<'_>| {
-            let lists = &rival.peer.lists;
-            let offers_all = group.iter().all(|address| lists.rank(*address) == Rank::Full);
-            let weighs_less =
-                criteria.group_of(first).is_some_and(|scored| scored.has_fallen(&own.checks, &lists.checks));
+    fn compare(&self, group: &[IpAddr], rival: &Rival<'_>, own: &Lists, criteria: &Criteria) -> Comparison {
+        let lists = &rival.peer.lists;
+        let Some(&first) = group.first() else { return Comparison::Irrelevant };
+        if group.iter().all(|address| lists.rank(*address) < Rank::LastResort) {
+            return Comparison::Irrelevant;
+        }
 
-            // Such a node raises its own rank for lack of better hosts too. If that counted, the two would keep taking turns.
-            let has_failed = group.iter().any(|address| rival.failed_drills.contains(address))
-                || self.services.turn_of(rival.peer, first).due.is_some();
-            let is_holder = group.iter().any(|address| lists.holds.contains(address));
+        let checks = criteria.group_of(first);
+        let offers_all = group.iter().all(|address| lists.rank(*address) == Rank::Full);
+        let is_working_holder = offers_all && group.iter().any(|address| lists.holds.contains(address));
 
-            !offers_all || weighs_less || (has_failed && !is_holder)
-        };
+        // After a failed start or drill, a standby's rank depends on this node's. If that counted here, they would take turns.
+        if !is_working_holder && self.services.turn_of(rival.peer, first).due.is_some() {
+            return Comparison::Worse;
+        }
+        if !is_working_holder && group.iter().any(|address| rival.failed_drills.contains(address)) {
+            let has_failing_check = is_unhealthy(rival.peer)
+                || checks.is_some_and(|checks| checks.failing(&lists.checks).is_some());
+            return if has_failing_check { Comparison::Worse } else { Comparison::Irrelevant };
+        }
 
-        let mut competitors = rivals.iter().filter(competes).peekable();
-        competitors.peek().is_some() && competitors.all(is_worse)
+        let weighs_less = checks.is_some_and(|checks| checks.has_fallen(&own.checks, &lists.checks));
+        if offers_all && !weighs_less { Comparison::Better } else { Comparison::Worse }
     }
 }
 
@@ -170,4 +184,8 @@ impl<'a> Rival<'a> {
         let drills = peer.details.iter().flat_map(|(details, _)| &details.failed_drills.0);
         Self { peer, failed_drills: drills.map(|drill| drill.address).collect() }
     }
+}
+
+fn is_unhealthy(peer: &Peer) -> bool {
+    peer.state.flags.contains(NodeFlags::UNHEALTHY)
 }

@@ -13,6 +13,7 @@ use super::*;
 use crate::addresses::Addresses;
 use crate::api::config::{AddressConfig, CheckConfig, Probe};
 use crate::api::control::{RequestId, Response};
+use crate::api::node_flags::NodeFlags;
 use crate::health::criteria::Criteria;
 use crate::testing::{Harness, host, second, startup};
 use crate::transport::peers::Peers;
@@ -348,8 +349,20 @@ fn the_host_competes_with_one_whose_weighted_check_is_down() {
 }
 
 #[test]
+fn another_host_with_a_failed_drill_is_worse_only_if_it_is_unhealthy() {
+    let mut node = Node::after(drill(1, DrillStage::Test));
+    node.hear_of_drill(2, drill(2, DrillStage::Test));
+    node.hear(2, node.lists(Rank::LastResort));
+    assert_eq!(node.rank(1), Rank::LastResort);
+
+    node.peers.get_mut(host(2)).unwrap().state.flags = NodeFlags::UNHEALTHY;
+    assert_eq!(node.rank(1), Rank::Full);
+}
+
+#[test]
 fn another_host_with_a_failed_drill_is_better_only_as_the_holder() {
     let mut node = Node::after(drill(1, DrillStage::Test));
+    node.hear(3, node.lists(Rank::LastResort));
     node.hear_of_drill(2, drill(2, DrillStage::Test));
 
     node.hear(2, node.lists(Rank::Full));
