@@ -197,6 +197,11 @@ fn print_choice(choice: &Choice, runs: &[Run], hosts: &Hosts) {
         table::moment(name),
         hosts.name(choice.source)
     )));
+    if runs[later].was_edited {
+        table::item(
+            "Note: no other host has files from that run, so a script that was edited with it stays as it is.",
+        );
+    }
     if later > 0 {
         table::item("Note: later runs have left no other files. A key rotation is never undone.");
     }
