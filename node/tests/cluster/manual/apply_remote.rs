@@ -15,7 +15,7 @@ for word; do destination=$command command=$word; done
 echo "$destination" >>logins
 case $destination in admin@* | deploy@*) host=${destination#*@} ;; *) exit 255 ;; esac
 case $host in
-    www) host=10.0.0.1 command="SSH_CONNECTION='10.0.0.9 40000 192.0.2.10 22'; $command" ;;
+    www) host=10.0.0.1 command="export SSH_CONNECTION='10.0.0.9 40000 192.0.2.10 22'; $command" ;;
     b.example) host=10.0.0.2 ;;
 esac
 [ "$host" = 10.0.0.2 ] && [ -n "$FILTER" ] || exec connect "$host" "$command"
@@ -127,7 +127,7 @@ END"#,
 
 #[test]
 fn a_checkout_founds_and_changes_a_cluster() {
-    let Some(site) = Site::new("apply-remote", 2) else { return };
+    let Some(site) = Site::new("checkout", 2) else { return };
     let modes = |host| site.reader.on(host, "cd /etc/standin; stat -c '%a %U' standin.toml standin.d/*");
 
     site.assert_refuses(&DEPLOY.replace("10.0.0.1", "www"), 64, "192.0.2.10 is a virtual IP");
@@ -163,7 +163,7 @@ fn a_checkout_founds_and_changes_a_cluster() {
 #[test]
 #[ignore = "slow: it changes the key and the nodes"]
 fn slow_a_workstation_rotates_the_key_and_replaces_a_host() {
-    let Some(mut site) = Site::founded("apply-remote-key", 3) else { return };
+    let Some(mut site) = Site::founded("checkout-key", 3) else { return };
 
     let retired = site.key(0);
     site.run("standin --host admin@10.0.0.2 apply --yes --rotate-key");
@@ -182,7 +182,7 @@ fn slow_a_workstation_rotates_the_key_and_replaces_a_host() {
 #[test]
 #[ignore = "slow: it rotates the key twice"]
 fn slow_a_run_is_continued_after_a_lost_connection_and_after_ctrl_c() {
-    let Some(site) = Site::founded("apply-remote-cut", 2) else { return };
+    let Some(site) = Site::founded("checkout-cut", 2) else { return };
     let rotate = format!("{DEPLOY} --rotate-key");
     let assert_continues = |retired: &str| {
         site.await_unfinished();
@@ -213,7 +213,7 @@ fn slow_a_run_is_continued_after_a_lost_connection_and_after_ctrl_c() {
 #[test]
 #[ignore = "slow: it runs the command many times"]
 fn slow_only_the_logins_of_flags_are_remembered_and_only_on_the_workstation() {
-    let Some(site) = Site::founded("apply-remote-ssh", 2) else { return };
+    let Some(site) = Site::founded("checkout-ssh", 2) else { return };
     let as_another_user = DEPLOY.replace("admin@", "deploy@");
 
     assert_eq!(site.logins_of(&as_another_user), "deploy@10.0.0.1 deploy@10.0.0.2");
@@ -230,7 +230,7 @@ fn slow_only_the_logins_of_flags_are_remembered_and_only_on_the_workstation() {
 #[test]
 #[ignore = "slow: it runs the command many times"]
 fn slow_the_node_is_the_local_host_of_a_run() {
-    let Some(site) = Site::founded("apply-remote-own", 2) else { return };
+    let Some(site) = Site::founded("checkout-own", 2) else { return };
     let without_file = "standin --host admin@10.0.0.1 apply";
 
     site.reader.on(0, &format!("echo 'lable = 1' >>{FILE}"));
@@ -260,7 +260,7 @@ fn slow_the_node_is_the_local_host_of_a_run() {
 #[test]
 #[ignore = "slow: it adds a node"]
 fn slow_a_witness_that_is_an_instance_can_be_the_node() {
-    let Some(site) = Site::founded("apply-remote-third", 3) else { return };
+    let Some(site) = Site::founded("checkout-third", 3) else { return };
     site.reader.on(2, "cp /run/shared/systemctl /run/shared/plain-systemctl");
     site.reader.substitute(
         "systemctl",
@@ -285,7 +285,7 @@ setsid standind --instance web --config </dev/null >/run/instance.log 2>&1 &"#,
 #[test]
 #[ignore = "slow: needs a build of 0.8.0"]
 fn slow_only_the_named_node_must_be_later_than_0_8_0() {
-    let Some(site) = Site::founded("apply-remote-old", 2) else { return };
+    let Some(site) = Site::founded("checkout-old", 2) else { return };
     let Program::Standind { path, .. } = crate::upgrade::release() else { panic!("0.8.0 has standind") };
     let old = path.with_file_name("standin");
     site.reader.on(1, "touch /run/is-old");
