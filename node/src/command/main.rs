@@ -20,7 +20,7 @@ use super::force_quorum::{ForceQuorum, force_quorum};
 use super::incident::Incidents;
 use super::rehearsal::command::{Rehearse, rehearse, rehearse_from};
 use super::remote::caller::{self, OnHangUp};
-use super::remote::{self, Call, Destination};
+use super::remote::{self, Call, Destination, Effect};
 use super::{
     apply, check, demo, drain, drain_mark, drill, examples, help, import_command, incident, init, key,
     move_address, pause, plan, quorum, reload, replay, status, table, unpin, watch, why,
@@ -346,11 +346,13 @@ fn run_for_caller(arguments: &Arguments) -> Outcome {
 }
 
 /// Has a node run the command. Returns none for a command that runs on this machine, and logs in by itself.
-fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> {
+fn run_on(host: &Destination, command: &Command, socket: Option<&Path>, json: bool) -> Option<Outcome> {
+    let effect = if changes_cluster(command) { Effect::Changes } else { Effect::Reads };
+    let forward = || remote::forward(host, effect, socket);
     let call = |file: Option<&Path>| Call::start(host, &remote::own_arguments(), file)?.finish();
 
     Some(match command {
-        Command::Drill(args) if args.forgets() => remote::forward(host),
+        Command::Drill(args) if args.forgets() => forward(),
         Command::Apply(_) | Command::Drill(_) | Command::Replay(_) => return None,
         Command::Rehearse(args) => rehearse_from(host, args, json),
         Command::Incident(Incidents::Save { output, .. }) => incident::save_from(host, output),
@@ -359,9 +361,7 @@ fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> 
         }
         // Without a terminal, the `watch` of release 0.8.0 would outlive its login.
         Command::Watch if !remote::has_terminal() => call(None),
-        Command::Status { nagios: true, .. } => {
-            remote::forward(host).or_else(|failure| Ok(status::nagios(Err(failure))))
-        }
+        Command::Status { nagios: true, .. } => forward().or_else(|failure| Ok(status::nagios(Err(failure)))),
         Command::Status { .. }
         | Command::Addresses
         | Command::Watch
@@ -376,7 +376,7 @@ fn run_on(host: &Destination, command: &Command, json: bool) -> Option<Outcome> 
         | Command::Pause { .. }
         | Command::Resume
         | Command::Move { .. }
-        | Command::Unpin(_) => remote::forward(host),
+        | Command::Unpin(_) => forward(),
         Command::Key { .. } => Err(Failure::usage(format!(
             "--host: this command asks no daemon. {} replaces the cluster's key",
             instance::command("apply --rotate-key")
@@ -412,7 +412,7 @@ fn run(arguments: &Arguments) -> Outcome {
     if only_prints(command) {
         table::end_with_output();
     }
-    if let Some(outcome) = host.and_then(|host| run_on(host, command, json)) {
+    if let Some(outcome) = host.and_then(|host| run_on(host, command, arguments.socket.as_deref(), json)) {
         return outcome;
     }
 

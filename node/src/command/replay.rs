@@ -11,8 +11,7 @@ use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use super::failure::{Failure, Outcome, WELL};
 use super::incident;
 use super::rehearsal::command::simulator;
-use super::remote::{Call, Destination, caller};
-use crate::os::instance;
+use super::remote::{Call, Destination, caller, daemon_flags};
 use crate::os::syscalls::memory_file;
 
 /// What to replay, and what to show of it.
@@ -105,12 +104,7 @@ pub(crate) fn replay(
 fn node_arguments(ids: &[&str], socket: Option<&Path>) -> Vec<OsString> {
     let mut words = vec![OsString::from("replay")];
     words.extend(ids.iter().map(OsString::from));
-    if let Some(name) = instance::name() {
-        words.extend(["--instance".into(), name.into()]);
-    }
-    if let Some(socket) = socket {
-        words.push(OsString::from_iter(["--socket=".as_ref(), socket.as_os_str()]));
-    }
+    words.extend(daemon_flags(socket));
     words
 }
 

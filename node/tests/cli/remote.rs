@@ -260,11 +260,9 @@ fn a_rehearsal_is_simulated_on_the_workstation() {
     let site = Site::new("remote-rehearse");
     site.directory.write("standin.toml", &format!("{FILE}[[address]]\naddress = '192.0.2.10/24'\n"));
 
-    // Without a simulator, both fail in the same way.
     let output = site.run("--host web1 rehearse standin.toml --off 0 --html pages");
-    let has_pages = site.directory.file("pages").exists();
 
-    assert_eq!(output.out, site.run("rehearse standin.toml --off 0 --html pages").out);
+    let has_pages = site.directory.file("pages").exists() && output.out.contains("Verdict: ");
     assert!(has_pages || output.err.contains("the simulator is not installed"), "{output:?}");
 }
 
@@ -355,9 +353,13 @@ fn release_0_8_runs_the_commands_that_need_no_local_file() {
 
     assert_eq!(site.assert_same_as_on_the_node("status --json").status, 1);
     site.assert_same_as_on_the_node("undrain nobody");
+    assert!(site.run("--host www drain").err.contains("192.0.2.10 is a virtual IP"));
 
     for arguments in ["plan standin.toml", "incident save -o outage.rec", "watch"] {
         let refused = site.run(&format!("--host web1 {arguments}"));
         assert!(refused.status == 255 && refused.err.contains("upgrade it first"), "{refused:?}");
     }
+
+    fs::remove_file(site.directory.file("control.socket")).unwrap();
+    assert_eq!(site.assert_same_as_on_the_node("resume").status, 69);
 }

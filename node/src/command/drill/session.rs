@@ -18,7 +18,9 @@ use super::report::Ending;
 use super::{Drill, Output, REFUSED, run};
 use crate::command::failure::{Failure, OUT, Outcome};
 use crate::command::interruption::is_interrupted;
-use crate::command::remote::{Destination, Login, LoginError, Program, SILENCE_MAX, refuse_virtual_ip};
+use crate::command::remote::{
+    Destination, Login, LoginError, Program, SILENCE_MAX, daemon_flags, refuse_virtual_ip,
+};
 use crate::command::table;
 use crate::os::instance;
 
@@ -212,12 +214,5 @@ impl Drop for Session<'_> {
 
 /// The command line of the privileged process, after the program.
 fn host_arguments(socket: Option<&Path>) -> Vec<OsString> {
-    let mut arguments = vec!["drill-host".into()];
-    if let Some(name) = instance::name() {
-        arguments.extend(["--instance".into(), name.into()]);
-    }
-    if let Some(socket) = socket {
-        arguments.extend(["--socket".into(), socket.into()]);
-    }
-    arguments
+    [vec!["drill-host".into()], daemon_flags(socket)].concat()
 }

@@ -1,11 +1,26 @@
-//! The node's command line, which is the operator's own without `--host`.
+//! The node's command line, which is usually the operator's own without `--host`.
 
 use std::env;
 use std::ffi::OsString;
+use std::path::Path;
+
+use crate::os::instance;
 
 /// The arguments of this process, for the node.
 pub(crate) fn own_arguments() -> Vec<OsString> {
     without_host(env::args_os().skip(1))
+}
+
+/// The flags with which another `standin` reaches the daemon that this one is to use.
+pub(crate) fn daemon_flags(socket: Option<&Path>) -> Vec<OsString> {
+    let mut flags = Vec::new();
+    if let Some(name) = instance::name() {
+        flags.extend(["--instance".into(), name.into()]);
+    }
+    if let Some(socket) = socket {
+        flags.extend(["--socket".into(), socket.into()]);
+    }
+    flags
 }
 
 /// The arguments have been parsed, so a word that looks like the flag is no other flag's value.

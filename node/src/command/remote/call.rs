@@ -1,56 +1,18 @@
 //! The operator's end of an ordinary command with `--host`: it prints for the node, and asks the node's questions.
 
 use std::ffi::OsString;
-use std::io::{self, IsTerminal as _};
 use std::path::Path;
-use std::process::Stdio;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use standin_recording::file::SIZE_MAX;
 
-use super::login::SSH_FAILED;
 use super::protocol::{CONFIRMED, Channel, Event, FLAG, GREETING, Opening};
-use super::ssh::{self, Streams};
-use super::{Destination, Draft, Login, LoginError, Program, own_arguments};
+use super::{Destination, Draft, Login, LoginError, Program, SILENCE_MAX};
 use crate::command::failure::{Failure, Outcome};
 use crate::command::terminal::{self, Screen};
 use crate::command::{table, wrap};
 use crate::os::privileges;
-
-/// Runs this process's command on a node, and returns its exit status.
-pub(crate) fn forward(destination: &Destination) -> Outcome {
-    let arguments = own_arguments();
-    let mut password = None;
-    match Call::open(destination, &arguments, None, &mut password) {
-        Ok(call) => call.finish(),
-        Err(LoginError::UnknownCommand) if has_terminal() => {
-            run_plainly(destination, &arguments, Streams::Terminal)
-        }
-        Err(LoginError::UnknownCommand) if password.is_none() => {
-            run_plainly(destination, &arguments, Streams::Separate)
-        }
-        Err(error) => Err(error.at(destination)),
-    }
-}
-
-/// Whether all standard streams are a terminal.
-pub(crate) fn has_terminal() -> bool {
-    io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()
-}
-
-/// For release 0.8.0, which has no [`FLAG`]. sudo has just run its `standin`, so the exit status is not sudo's.
-fn run_plainly(destination: &Destination, arguments: &[OsString], streams: Streams) -> Outcome {
-    let mut command = ssh::remote(destination, arguments, streams);
-    if streams != Streams::Terminal {
-        command.stdin(Stdio::null());
-    }
-
-    let ended =
-        command.status().map_err(|error| LoginError::not_started(&command, &error).at(destination))?;
-    let status = ended.code().filter(|status| *status != SSH_FAILED);
-    status.and_then(|status| u8::try_from(status).ok()).ok_or_else(|| lost_connection(destination))
-}
 
 /// A command that is running on a node.
 pub(crate) struct Call<'a> {
@@ -75,7 +37,7 @@ impl<'a> Call<'a> {
             .map_err(|error| error.at(destination))
     }
 
-    fn open(
+    pub(super) fn open(
         destination: &'a Destination,
         arguments: &[OsString],
         draft: Option<Draft>,
@@ -121,10 +83,13 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// There is no timeout, because `watch` may be silent for days. ssh notices a lost connection.
+    /// The node answers each keepalive, because ssh does not notice a silent loss on a connection that it shares.
     fn follow(&self) -> Outcome<Progress> {
         let mut delivery = Vec::new();
-        for line in self.login.lines() {
+        while let Ok(line) = self.login.lines().recv_timeout(SILENCE_MAX) {
+            if line.is_empty() {
+                continue;
+            }
             if !line.starts_with('{') && !line.starts_with('"') {
                 // sudo or a crash has written to standard error.
                 table::aside(&wrap::printable(&line));
@@ -162,7 +127,14 @@ impl<'a> Call<'a> {
     }
 }
 
-fn lost_connection(destination: &Destination) -> Failure {
+impl Drop for Call<'_> {
+    /// ssh may not have noticed that its connection is lost.
+    fn drop(&mut self) {
+        self.login.kill();
+    }
+}
+
+pub(super) fn lost_connection(destination: &Destination) -> Failure {
     Failure::no_login(format!(
         "{destination}: the connection was lost before the command had ended, so its result is unknown"
     ))

@@ -78,6 +78,9 @@ impl Caller {
             while let Ok(line) = lines.recv_timeout(SILENCE_MAX) {
                 if line == CONFIRMED {
                     let _ = confirm.send(());
+                } else {
+                    // This shows the caller that the connection still works.
+                    let _ = writeln!(io::stdout());
                 }
             }
             if on_hang_up == OnHangUp::Exit {

@@ -94,7 +94,13 @@ impl Login {
         }
 
         let mut login = Self::spawn(command)?;
-        login.await_greeting(destination.map_or("this host", Destination::as_str), program, password)?;
+        let place = destination.map_or("this host", Destination::as_str);
+        let note = if program.shares_password { " (sent to all hosts that ask for one)" } else { "" };
+        let name = program.greeting.trim_end_matches(|letter| letter != ' ');
+        if login.await_line(name, &format!("{place}{note}"), password)? != program.greeting {
+            return Err(LoginError::OtherRelease);
+        }
+
         if destination.is_none() {
             // That would be the login of this process's user.
             login.address = None;
@@ -112,26 +118,24 @@ impl Login {
         Ok(Self { child, input, lines, address: None })
     }
 
-    fn await_greeting(
+    /// Answers sudo until a line has this beginning, and returns that line. The prompt for a password names `place`.
+    pub(super) fn await_line(
         &mut self,
+        beginning: &str,
         place: &str,
-        program: &Program<'_>,
         password: &mut Option<String>,
-    ) -> Result<(), LoginError> {
-        let without_version = |line: &str| line.rsplit_once(' ').map(|(name, _)| name.to_owned());
+    ) -> Result<String, LoginError> {
         let mut last = String::new();
         let mut has_tried = false;
         while let Some(line) = self.next_line().map_err(LoginError::Other)? {
-            if line == program.greeting {
-                return Ok(());
-            } else if without_version(&line) == without_version(program.greeting) {
-                return Err(LoginError::OtherRelease);
+            if line.starts_with(beginning) {
+                return Ok(line);
             } else if let Some(connection) = line.strip_prefix(CONNECTION) {
                 self.address = server_address(connection);
                 last.clear();
             } else if line == PASSWORD_PROMPT {
                 if has_tried || password.is_none() {
-                    *password = Some(ask_password(place, program)?);
+                    *password = Some(ask_password(place)?);
                 }
                 has_tried = true;
                 self.send(password.as_deref().unwrap_or_default());
@@ -204,6 +208,12 @@ impl Login {
         // A program that waits for its reader would never end.
         self.lines = sync_channel(0).1;
         self.child.wait().ok()?.code()
+    }
+
+    /// Ends ssh without waiting for the host.
+    pub(super) fn kill(&mut self) {
+        let _ = self.child.kill();
+        self.wait();
     }
 }
 
@@ -280,9 +290,8 @@ fn server_address(connection: &str) -> Option<IpAddr> {
     address.split('%').next()?.parse().ok()
 }
 
-fn ask_password(place: &str, program: &Program<'_>) -> Result<String, LoginError> {
-    let note = if program.shares_password { " (sent to all hosts that ask for one)" } else { "" };
-    let prompt = format!("Password for sudo on {place}{note}: ");
+fn ask_password(place: &str) -> Result<String, LoginError> {
+    let prompt = format!("Password for sudo on {place}: ");
     match Command::new("sh").args(["-c", READ_PASSWORD, &prompt]).output() {
         Ok(output) if output.status.success() => Ok(String::from_utf8_lossy_owned(output.stdout)),
         _ => Err(LoginError::Other("sudo needs a password there, and none was typed on a terminal".into())),

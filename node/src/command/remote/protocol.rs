@@ -17,7 +17,7 @@ pub(super) const GREETING: &str = "standin --remote 1";
 /// The caller's answer to [`Event::Confirm`]. If the user declines, it closes the connection instead.
 pub(super) const CONFIRMED: &str = "confirmed";
 
-/// The caller's first line. Empty lines follow, which show that it is still there.
+/// The caller's first line. Empty lines follow, which show that it is still there; the node returns them.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Opening {
     /// The value of `--host`.
