@@ -36,9 +36,11 @@ pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome
     let local = Local::open(remote)?;
     let own = &local.state;
     let in_use = own.active.as_ref().unwrap_or(&own.on_disk);
-    let present = in_use.parse(&own.config_file).map_err(Failure::config)?;
+    let place = remote.map_or_default(|destination| format!("{destination}: "));
+    let present = in_use.parse(&own.config_file).map_err(|why| Failure::config(format!("{place}{why}")))?;
+    let flags = flags_for_present_nodes(arguments, &present, own);
     let fresh_key = key_file::generate().map_err(Failure::refused)?;
-    let mut hosts = Hosts::open(&flags_for_present_nodes(arguments, &present), &present, local, fresh_key)?;
+    let mut hosts = Hosts::open(&flags, &present, local, fresh_key)?;
 
     let choice = find_run(&mut hosts).map_err(Failure::refused)?;
     let mut saved = read_directories(&choice, &mut hosts).map_err(Failure::refused)?;
@@ -54,7 +56,10 @@ pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome
     extras.check_encoding(&own.config_file).map_err(Failure::config)?;
     let file = files.parse(&own.config_file).map_err(Failure::config)?;
     if file.key_file != present.key_file {
-        table::item("Note: `key-file` changes back, and that file gets the current key.");
+        table::item(
+            "Note: `key-file` changes back, and that file gets the current key. If a host refuses because of what is \
+             left of that file, delete it there.",
+        );
     }
 
     hosts.log_in_to_nodes(arguments, &file)?;
@@ -82,18 +87,27 @@ pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome
 
 /// The flags refer to the restored `nodes`, which only the present ones can tell. Until then, a present node that is to be
 /// removed is skipped, and the flags for other nodes wait.
-fn flags_for_present_nodes(arguments: &Apply, present: &ClusterFile) -> Apply {
-    let is_present = |named: &str| match named.parse::<IpAddr>() {
-        Ok(address) => present.nodes.contains(&address.to_canonical()),
-        Err(_) => present.names.values().any(|name| String::from(*name).eq_ignore_ascii_case(named)),
-    };
+fn flags_for_present_nodes(arguments: &Apply, present: &ClusterFile, own: &HostState) -> Apply {
+    let name_of = |node: &IpAddr| present.names.get(node).map(|name| String::from(*name));
+    let nodes = present.nodes.iter().map(|node| (*node, name_of(node))).collect();
+    let is_present = |named: &str| is_among(named, &nodes);
+    // An interrupted run still logs in to these.
+    let is_leaving = |named: &str| own.unfinished.as_ref().is_some_and(|run| is_among(named, &run.leaving));
 
     let mut flags = arguments.clone();
     flags.skip.extend(flags.remove.extract_if(.., |named| is_present(named)));
     flags.skip.retain(|named| is_present(named));
-    flags.ssh.retain(|(named, _)| is_present(named));
+    flags.ssh.retain(|(named, _)| is_present(named) || is_leaving(named));
     flags.witness_instance.clear();
     flags
+}
+
+/// Whether a flag specifies one of these nodes, by its address or its name.
+fn is_among(named: &str, nodes: &BTreeMap<IpAddr, Option<String>>) -> bool {
+    match named.parse::<IpAddr>() {
+        Ok(address) => nodes.contains_key(&address.to_canonical()),
+        Err(_) => nodes.values().flatten().any(|name| name.eq_ignore_ascii_case(named)),
+    }
 }
 
 /// Chooses the run, or continues with the one that an interrupted undo has chosen. Prints which that is.
@@ -235,4 +249,45 @@ fn source_of_scripts(choice: &Choice, file: &ClusterFile, hosts: &Hosts) -> IpAd
     let mut preferred = [&choice.source].into_iter().chain(choice.directories.keys()).chain(&file.nodes);
     let has_scripts = |node: &&IpAddr| hosts.survey.hosts.get(*node).is_some_and(|host| !host.is_instance);
     preferred.find(has_scripts).copied().unwrap_or(choice.source)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use clap::{Args as _, Command, FromArgMatches as _};
+
+    use super::super::files::MAIN;
+    use super::super::protocol::Unfinished;
+    use super::*;
+
+    /// The flags for the first logins, if `a` and `b` are the nodes, and an interrupted run is removing `c`.
+    fn first_flags(line: &str) -> Apply {
+        let matches =
+            Apply::augment_args(Command::new("apply")).try_get_matches_from(line.split(' ')).unwrap();
+        let main = "nodes = { a = '10.0.0.1', b = '10.0.0.2' }\nkey-file = '/key'".into();
+        let present = Files { main, ..Files::default() }.parse(Path::new(MAIN)).unwrap();
+        let leaving = [([10, 0, 0, 3].into(), Some("c".into()))].into();
+        let own = HostState {
+            unfinished: Some(Unfinished { leaving, ..Unfinished::default() }),
+            ..HostState::default()
+        };
+
+        flags_for_present_nodes(&Apply::from_arg_matches(&matches).unwrap(), &present, &own)
+    }
+
+    #[test]
+    fn a_node_that_is_to_be_removed_is_skipped_while_it_is_present() {
+        let flags = first_flags("apply --undo --remove B --remove c");
+
+        assert_eq!(flags.skip, ["B"]);
+        assert_eq!(flags.remove, ["c"]);
+    }
+
+    #[test]
+    fn only_the_login_to_a_node_that_returns_waits() {
+        let flags = first_flags("apply --undo --ssh 10.0.0.2=one --ssh c=two --ssh d=three");
+
+        assert_eq!(Vec::from_iter(flags.ssh.iter().map(|(_, destination)| destination)), ["one", "two"]);
+    }
 }

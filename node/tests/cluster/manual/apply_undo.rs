@@ -60,7 +60,8 @@ fn add_check(reader: &Reader) {
 }
 
 #[test]
-fn the_editing_host_undoes_a_change_and_another_redoes_it() {
+#[ignore = "slow: makes many runs"]
+fn slow_the_editing_host_undoes_a_change_and_another_redoes_it() {
     let Some(reader) = pair("undo", 2) else { return };
     assert_refused(&reader, UNDO, "there is no run to undo");
     add_check(&reader);
@@ -181,7 +182,7 @@ fn slow_an_added_node_leaves_and_joins_again() {
 #[test]
 #[ignore = "slow: makes many runs"]
 fn slow_an_interrupted_undo_is_continued_and_a_refused_one_changes_nothing() {
-    let Some(reader) = pair("undo-unfinished", 2) else { return };
+    let Some(reader) = pair("undo-resume", 2) else { return };
     // The first host is the last that a run changes, and cannot save its files then.
     let obstruct = format!("mv {PREVIOUS} /run/previous; touch {PREVIOUS}");
     let repair = format!("rm {PREVIOUS}; mv /run/previous {PREVIOUS}");
