@@ -180,7 +180,6 @@ mod tests {
 
     use super::*;
     use crate::api::level::Level;
-    use crate::testing::host;
 
     fn floating(number: u8) -> IpAddr {
         [192, 0, 2, number].into()
@@ -195,7 +194,10 @@ mod tests {
     fn cluster() -> Status {
         let mut status = Status { majority: Some(true), ..Status::default() };
         for number in 0..3 {
-            status.nodes.push(NodeStatus { up: true, ..NodeStatus::new(number.into(), host(number + 1)) });
+            status.nodes.push(NodeStatus {
+                up: true,
+                ..NodeStatus::new(number.into(), [10, 0, 0, number + 1].into())
+            });
             status.addresses.push(AddressStatus {
                 node: Some(0),
                 eligible: vec![0, 1, 2],

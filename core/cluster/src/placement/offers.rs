@@ -277,6 +277,7 @@ impl OwnReport {
             has: &|address| has_address(quorum.leases(), address),
             pinned: &self.pinned,
             cluster_started: self.state.cluster_started,
+            partner: quorum.leases().partner(),
             peers,
             criteria: health.criteria(),
             plants: settings.plants,

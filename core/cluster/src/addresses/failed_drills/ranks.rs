@@ -4,13 +4,15 @@
 //! |---|---|
 //! | has the group, or an operator moves it here | as usual |
 //! | hears a host that is known to be worse and could get it, and no better one | as usual |
+//! | is in a pair, and does not hear its partner's heartbeats | as usual |
 //! | otherwise | last resort |
 //!
 //! The node lowers its own rank, so the leader needs neither its details nor this release. The second row exists because a last
 //! resort would lose against a holder whose service is down now, while the fault that the drill has found may be repaired.
+//! The third does the same by beacons: a healthy holder keeps its addresses from a standby of the same rank.
 //!
-//! During the cluster's start-up the first row applies only to an operator's move. Otherwise the host that boots first would keep
-//! the address.
+//! During the cluster's start-up the first row applies only to an operator's move, and the third not at all. Otherwise the host
+//! that boots first would keep the address.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -18,7 +20,7 @@ use core::net::IpAddr;
 
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
-use standin_leases::{Leases, Plant, Plants};
+use standin_leases::{Leases, Member, Plant, Plants};
 
 use super::FailedDrills;
 use crate::addresses::Addresses;
@@ -34,6 +36,8 @@ pub(crate) struct RankInputs<'a> {
     /// The addresses that operators have moved here.
     pub(crate) pinned: &'a BTreeSet<IpAddr>,
     pub(crate) cluster_started: bool,
+    /// The other node of a pair.
+    pub(crate) partner: Option<Member>,
     pub(crate) peers: &'a Peers,
     pub(crate) criteria: &'a Criteria,
     pub(crate) plants: Plants,
@@ -122,6 +126,9 @@ impl Addresses {
         let leased = inputs.peers.iter().map(|(_, peer)| peer).filter(|peer| peer.leased);
         let rivals: Vec<Rival<'_>> = leased.map(Rival::new).collect();
         let may_be_needed = !inputs.plants.has(Plant::FailedDrillBarsFailover);
+        if may_be_needed && inputs.is_compared_by_beacons() {
+            return Vec::new();
+        }
 
         let mut lowered = Vec::new();
         for group in groups.iter().filter(|group| !group.iter().any(|address| inputs.keeps(*address))) {
@@ -170,6 +177,11 @@ impl Addresses {
 }
 
 impl RankInputs<'_> {
+    fn is_compared_by_beacons(&self) -> bool {
+        let partner = self.partner.and_then(|partner| self.peers.by_member(partner));
+        self.cluster_started && partner.is_some_and(|(_, peer)| !peer.up)
+    }
+
     fn keeps(&self, address: IpAddr) -> bool {
         let is_never_preempted =
             || self.criteria.group_of(address).is_some_and(|group| group.has_scores() && !group.preempt);

@@ -5,9 +5,9 @@ use alloc::vec;
 
 use standin_base::failure::Ending;
 use standin_base::machine::Effect;
-use standin_leases::Plants;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
+use standin_leases::{Member, Plants};
 
 use super::*;
 use crate::addresses::Addresses;
@@ -41,6 +41,7 @@ struct Node {
     served: BTreeSet<IpAddr>,
     pinned: BTreeSet<IpAddr>,
     cluster_started: bool,
+    partner: Option<Member>,
 }
 
 impl Node {
@@ -63,6 +64,7 @@ impl Node {
             served: BTreeSet::new(),
             pinned: BTreeSet::new(),
             cluster_started: true,
+            partner: None,
         }
     }
 
@@ -121,6 +123,7 @@ impl Node {
 
     fn hear(&mut self, number: u8, lists: Lists) {
         let peer = self.peers.get_mut(host(number)).unwrap();
+        peer.up = true;
         peer.leased = true;
         peer.lists = Arc::new(lists);
     }
@@ -137,6 +140,7 @@ impl Node {
             has: &|address| self.served.contains(&address),
             pinned: &self.pinned,
             cluster_started: self.cluster_started,
+            partner: self.partner,
             peers: &self.peers,
             criteria: &Criteria::of(&self.settings.config),
             plants: Plants::default(),
@@ -335,6 +339,16 @@ fn the_host_beats_a_last_resort_only_while_no_healthy_host_is_left() {
     assert_eq!(node.rank(1), Rank::Full);
 
     node.hear(3, node.lists(Rank::Full));
+    assert_eq!(node.rank(1), Rank::LastResort);
+}
+
+#[test]
+fn a_node_of_a_pair_has_its_usual_rank_while_it_does_not_hear_its_partner() {
+    let mut node = Node::after(drill(1, DrillStage::Test));
+    node.partner = Some(node.peers.get(host(2)).unwrap().member);
+    assert_eq!(node.rank(1), Rank::Full);
+
+    node.hear(2, node.lists(Rank::Full));
     assert_eq!(node.rank(1), Rank::LastResort);
 }
 
