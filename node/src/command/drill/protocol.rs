@@ -111,7 +111,7 @@ mod tests {
     #[test]
     fn a_test_gets_no_name_that_a_shell_or_ssh_would_interpret() {
         let request = |name: &str| {
-            let node = json!({ "number": 1, "address": "10.0.0.2", "host_name": name });
+            let node = json!({ "number": 1, "address": "10.0.0.2", "name": name });
             let request = json!({ "number": 0, "subject": ["192.0.2.10", node], "limit": Duration::ZERO });
             json!({ "RunTest": request }).to_string()
         };

@@ -5,7 +5,11 @@ use standin_testbed::{Observer, Testbed};
 
 use super::{FIRST, SECOND, address, assert_says, drill, outside, placement, results, serve, site};
 use crate::common::bed::status;
-use crate::{ALL, prefer, reload_by_signal, shell, standin, status_shows, wait_until_healthy};
+use crate::upgrade::release;
+use crate::{
+    ALL, LONG_LEASES, NODES, STANDIN, hosts, nodes_line, prefer, reload_by_signal, shell, standin,
+    status_shows, wait_out_start_up, wait_until_healthy, write,
+};
 
 const CLOSE_FIREWALL: &str =
     "nft 'table inet drill { chain c { type filter hook input priority 0; tcp dport 80 reject; }; }'";
@@ -149,4 +153,47 @@ fn slow_a_drill_without_a_test_records_and_clears_a_failed_takeover() {
     assert_eq!((exit_status, &report["rows"][0]["cleared"]), (0, &json!(true)), "{report:#}");
     assert_eq!(failures(&bed, 1), [""; 0]);
     assert_eq!(placement(&bed), [(0, false)]);
+}
+
+#[test]
+#[ignore = "slow: needs a build of 0.8.0"]
+fn slow_a_drill_says_that_0_8_0_does_not_remember() {
+    let Some(mut bed) = hosts("drill-with-old", NODES) else { return };
+    bed.discard_recordings();
+    bed.set_program(2, release()).unwrap();
+    write(&bed, &format!("{}{LONG_LEASES}{}", nodes_line(&ALL), address(FIRST, &prefer(0))));
+    bed.start_all().unwrap();
+    wait_out_start_up(&bed, &ALL);
+
+    // The first asks the old daemon, and the second fails on it.
+    for (asked, failing) in [(2, "10.77.0.2"), (0, "10.77.0.3")] {
+        let output = standin(
+            &bed,
+            asked,
+            &format!("drill --yes --timeout 1s --test 'test $STANDIN_NODE != {failing}'"),
+        );
+
+        assert_says(
+            &output,
+            &[&format!("on {failing} is not remembered: node 2 (10.77.0.3) runs release 0.8.0")],
+        );
+        assert!(!has_risk(&status(&bed, 1)));
+        assert_says(&standin(&bed, asked, &format!("drill --forget {failing}")), &["runs release 0.8.0"]);
+    }
+}
+
+#[test]
+#[ignore = "slow: two drills and a failback"]
+fn slow_the_failback_to_a_repaired_host_is_no_fault_of_the_drill() {
+    let failback = "[placement]\nreturn-home = true\nreturn-home-after = '0s'\n";
+    let Some(bed) = site("drill-failback", &(address(FIRST, &prefer(1)) + failback)) else { return };
+    shell(&bed, 0, &format!("{STANDIN} move {FIRST} 0"));
+    drill(&bed, &failing_on_node_1(7));
+    shell(&bed, 0, &format!("{STANDIN} unpin"));
+    assert_eq!(placement(&bed), [(0, false)]);
+
+    let (exit_status, report) = drill(&bed, "--test true");
+
+    assert_eq!((exit_status, &report["restored"]), (0, &json!(true)), "{report:#}");
+    status_shows(&bed, 0, |status| status["addresses"][0]["node"] == 1);
 }
