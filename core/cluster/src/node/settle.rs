@@ -104,6 +104,7 @@ impl Node {
             &self.quorum,
         ));
         self.changes.record(self.addresses.failed_drills_mut().follow(
+            cx.now,
             self.quorum.leases(),
             &self.peers,
             self.assignment.cluster_started(),

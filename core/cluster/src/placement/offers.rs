@@ -10,7 +10,7 @@ use standin_leases::lists::{CheckResults, Lists};
 use standin_leases::ranks::Rank;
 
 use crate::addresses::Addresses;
-use crate::addresses::failed_drills::{RankInputs, has_address};
+use crate::addresses::failed_drills::{RankInputs, has_address, has_lost_partner};
 use crate::api::node_flags::NodeFlags;
 use crate::api::notice::Notice;
 use crate::beacons::Beacons;
@@ -277,7 +277,7 @@ impl OwnReport {
             has: &|address| has_address(quorum.leases(), address),
             pinned: &self.pinned,
             cluster_started: self.state.cluster_started,
-            partner: quorum.leases().partner(),
+            has_lost_partner: has_lost_partner(now, quorum.leases(), peers),
             peers,
             criteria: health.criteria(),
             plants: settings.plants,

@@ -20,7 +20,7 @@ use standin_base::time::Instant;
 use standin_leases::Plant;
 
 use self::ranks::Followed;
-pub(crate) use self::ranks::{RankInputs, has_address};
+pub(crate) use self::ranks::{RankInputs, has_address, has_lost_partner};
 use crate::api::attribution::one_line;
 use crate::api::failed_drills::{DrillStage, FailedDrill};
 use crate::api::host::Job;

@@ -18,9 +18,10 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use standin_base::time::Instant;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
-use standin_leases::{Leases, Member, Plant, Plants};
+use standin_leases::{Leases, Plant, Plants};
 
 use super::FailedDrills;
 use crate::addresses::Addresses;
@@ -36,8 +37,8 @@ pub(crate) struct RankInputs<'a> {
     /// The addresses that operators have moved here.
     pub(crate) pinned: &'a BTreeSet<IpAddr>,
     pub(crate) cluster_started: bool,
-    /// The other node of a pair.
-    pub(crate) partner: Option<Member>,
+    /// See [`has_lost_partner`].
+    pub(crate) has_lost_partner: bool,
     pub(crate) peers: &'a Peers,
     pub(crate) criteria: &'a Criteria,
     pub(crate) plants: Plants,
@@ -52,6 +53,7 @@ pub(super) struct Followed {
     held: Vec<IpAddr>,
     leased_peers: usize,
     unhealthy_peers: usize,
+    has_lost_partner: bool,
     cluster_started: bool,
 }
 
@@ -75,6 +77,15 @@ pub(crate) fn has_address(leases: &Leases, address: IpAddr) -> bool {
     leases.is_assigned(address) || leases.keeps(address)
 }
 
+/// Whether this node is in a pair, and neither hears its partner nor has a grant for it.
+///
+/// The partner may still hear this node. But the same heartbeats then report that no grant is left, so it hands nothing over by
+/// choice (`placement/handovers.rs`).
+pub(crate) fn has_lost_partner(now: Instant, leases: &Leases, peers: &Peers) -> bool {
+    let partner = leases.partner().and_then(|partner| peers.by_member(partner));
+    partner.is_some_and(|(_, peer)| !peer.up && !leases.is_live(now, peer.member))
+}
+
 impl FailedDrills {
     /// Whether this node's ranks depend on the lists and details of its peers.
     pub(in crate::addresses) const fn follows_peers(&self) -> bool {
@@ -83,7 +94,13 @@ impl FailedDrills {
 
     /// Outdates the offers if an input of the ranks has changed.
     #[inline]
-    pub(crate) fn follow(&mut self, leases: &Leases, peers: &Peers, cluster_started: bool) -> Changed {
+    pub(crate) fn follow(
+        &mut self,
+        now: Instant,
+        leases: &Leases,
+        peers: &Peers,
+        cluster_started: bool,
+    ) -> Changed {
         if self.all.is_empty() {
             return Changed::NOTHING;
         }
@@ -91,11 +108,14 @@ impl FailedDrills {
         let followed = &mut self.followed;
         let leased_peers = peers.iter().filter(|(_, peer)| peer.leased).count();
         let unhealthy_peers = peers.iter().filter(|(_, peer)| is_unhealthy(peer)).count();
+        let has_lost_partner = has_lost_partner(now, leases, peers);
         let mut has_changed = followed.leased_peers != leased_peers
             || followed.unhealthy_peers != unhealthy_peers
+            || followed.has_lost_partner != has_lost_partner
             || followed.cluster_started != cluster_started;
         followed.leased_peers = leased_peers;
         followed.unhealthy_peers = unhealthy_peers;
+        followed.has_lost_partner = has_lost_partner;
         followed.cluster_started = cluster_started;
 
         if followed.holdings != Some(leases.changes()) {
@@ -126,7 +146,7 @@ impl Addresses {
         let leased = inputs.peers.iter().map(|(_, peer)| peer).filter(|peer| peer.leased);
         let rivals: Vec<Rival<'_>> = leased.map(Rival::new).collect();
         let may_be_needed = !inputs.plants.has(Plant::FailedDrillBarsFailover);
-        if may_be_needed && inputs.is_compared_by_beacons() {
+        if may_be_needed && inputs.cluster_started && inputs.has_lost_partner {
             return Vec::new();
         }
 
@@ -177,11 +197,6 @@ impl Addresses {
 }
 
 impl RankInputs<'_> {
-    fn is_compared_by_beacons(&self) -> bool {
-        let partner = self.partner.and_then(|partner| self.peers.by_member(partner));
-        self.cluster_started && partner.is_some_and(|(_, peer)| !peer.up)
-    }
-
     fn keeps(&self, address: IpAddr) -> bool {
         let is_never_preempted =
             || self.criteria.group_of(address).is_some_and(|group| group.has_scores() && !group.preempt);

@@ -5,9 +5,9 @@ use alloc::vec;
 
 use standin_base::failure::Ending;
 use standin_base::machine::Effect;
+use standin_leases::Plants;
 use standin_leases::lists::Lists;
 use standin_leases::ranks::Rank;
-use standin_leases::{Member, Plants};
 
 use super::*;
 use crate::addresses::Addresses;
@@ -41,7 +41,7 @@ struct Node {
     served: BTreeSet<IpAddr>,
     pinned: BTreeSet<IpAddr>,
     cluster_started: bool,
-    partner: Option<Member>,
+    has_lost_partner: bool,
 }
 
 impl Node {
@@ -64,7 +64,7 @@ impl Node {
             served: BTreeSet::new(),
             pinned: BTreeSet::new(),
             cluster_started: true,
-            partner: None,
+            has_lost_partner: false,
         }
     }
 
@@ -123,7 +123,6 @@ impl Node {
 
     fn hear(&mut self, number: u8, lists: Lists) {
         let peer = self.peers.get_mut(host(number)).unwrap();
-        peer.up = true;
         peer.leased = true;
         peer.lists = Arc::new(lists);
     }
@@ -140,7 +139,7 @@ impl Node {
             has: &|address| self.served.contains(&address),
             pinned: &self.pinned,
             cluster_started: self.cluster_started,
-            partner: self.partner,
+            has_lost_partner: self.has_lost_partner,
             peers: &self.peers,
             criteria: &Criteria::of(&self.settings.config),
             plants: Plants::default(),
@@ -343,12 +342,12 @@ fn the_host_beats_a_last_resort_only_while_no_healthy_host_is_left() {
 }
 
 #[test]
-fn a_node_of_a_pair_has_its_usual_rank_while_it_does_not_hear_its_partner() {
+fn a_node_of_a_pair_has_its_usual_rank_without_its_partner_but_not_during_the_start_up() {
     let mut node = Node::after(drill(1, DrillStage::Test));
-    node.partner = Some(node.peers.get(host(2)).unwrap().member);
+    node.has_lost_partner = true;
     assert_eq!(node.rank(1), Rank::Full);
 
-    node.hear(2, node.lists(Rank::Full));
+    node.cluster_started = false;
     assert_eq!(node.rank(1), Rank::LastResort);
 }
 
