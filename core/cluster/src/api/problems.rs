@@ -557,9 +557,9 @@ problems! {
         // The driver adds this to a status, since the machine reads no files.
         /// `standin apply` was interrupted on this host, so the hosts may have different files or an old key.
         ///
-        /// Run the same command on this host again.
+        /// Run the same command again, with the same `--host`, file and flags.
         "apply_unfinished" ApplyUnfinished => "{} has not finished on this host, so the hosts may have different \
-            files or an old key: run the same command here again", reader.command("apply");
+            files or an old key: repeat that command with the same file and flags", reader.command("apply");
         /// Heartbeats pass and TCP connections to a node are open, but no data has got through for six seconds.
         /// Commands and client resets fail.
         ///
