@@ -6,9 +6,12 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use standin_cluster::{self as machine, DrillStage, FailedDrill, Request, Status, summarise};
 
+use super::client_test::ClientTest;
+use super::measurement::Measurement;
 use super::plan::{Fault, Plan, Round, Verdict};
 use super::report::label;
-use super::run::Runner;
+use super::run::{ARRIVAL, Runner};
+use crate::command::interruption::is_interrupted;
 use crate::command::{nodes, pins};
 use crate::os::instance;
 
@@ -91,6 +94,40 @@ impl Runner<'_> {
                 });
             }
         }
+    }
+
+    /// The same for a drill that has stopped, and has returned the addresses without a visit to their first holder.
+    pub(super) fn remember_after_stop(&mut self, round: &mut Round, test: Option<&ClientTest>) {
+        let unconfirmed = Some(Memory::NotRemembered(Obstacle::Unconfirmed));
+        if round.rows.iter().any(|row| row.memory == unconfirmed) && self.first_holder_passes(round, test) {
+            // The daemon may have closed the idle connection. If it is gone, the request says so.
+            let _ = self.refresh();
+            self.remember_failures(round);
+        }
+    }
+
+    /// Other addresses may have moved by now, so this watches only for an interruption, after which no test can pass.
+    fn first_holder_passes(&mut self, round: &Round, test: Option<&ClientTest>) -> bool {
+        let is_served = |now: &Status| {
+            round.addresses.iter().all(|address| {
+                now.address(*address).is_some_and(|entry| {
+                    entry.node == Some(round.home) && entry.is_available() && entry.pending_hook.is_none()
+                })
+            })
+        };
+        if !self.client.wait_until(ARRIVAL, is_served).is_ok_and(|now| is_served(&now)) {
+            return false;
+        }
+
+        let Some(test) = test else { return true };
+        let Ok(home) = self.node(round.home) else { return false };
+        let mut watch = || (!is_interrupted()).ok_or(());
+        round.tested.iter().all(|address| {
+            watch().is_ok()
+                && test
+                    .repeat((*address, home.name()), &mut Measurement::default(), &mut watch)
+                    .is_ok_and(|answer| answer.problem.is_none())
+        })
     }
 
     /// Reports that a host has passed. The daemon decides what that clears. None if the host had no failure.

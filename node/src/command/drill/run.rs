@@ -95,6 +95,7 @@ pub(super) fn run(
         if let Err(halt) = runner.play(round, test.as_ref()) {
             if matches!(halt, Halt::Stop(_)) {
                 runner.return_home(round);
+                runner.remember_after_stop(round, test.as_ref());
             }
             stopped = Some(halt.reason());
         }
@@ -365,7 +366,7 @@ impl<'a> Runner<'a> {
     }
 
     /// Gets the status, if need be on a new connection: the daemon may have been restarted.
-    fn refresh(&mut self) -> Outcome<()> {
+    pub(super) fn refresh(&mut self) -> Outcome<()> {
         if let Ok(now) = self.client.status().inspect(|now| self.now.clone_from(now))
             && now.majority == Some(true)
         {

@@ -197,3 +197,21 @@ fn slow_the_failback_to_a_repaired_host_is_no_fault_of_the_drill() {
     assert_eq!((exit_status, &report["restored"]), (0, &json!(true)), "{report:#}");
     status_shows(&bed, 0, |status| status["addresses"][0]["node"] == 1);
 }
+
+#[test]
+#[ignore = "slow: a health check has to fail"]
+fn slow_a_host_that_collapses_under_the_address_is_remembered() {
+    // Node 1 turns unhealthy when it gets the first address, and so loses its own too.
+    let hook = "address-up = 'test ! -e /run/fragile || touch /run/sick'\n";
+    let check =
+        "[[check]]\nname = 'sick'\ncommand = 'test ! -e /run/sick'\nevery = '500ms'\ndown-after = 2\n";
+    let own = address(SECOND, &prefer(1));
+    let Some(bed) = site("drill-collapse", &(on_two_hosts(FIRST) + hook + &own + check)) else { return };
+    shell(&bed, 1, "touch /run/fragile");
+
+    let (exit_status, report) = drill(&bed, &format!("{FIRST} --test true"));
+
+    assert_says(report["stopped"].as_str().unwrap(), &["node 1 (10.77.0.2) has failed"]);
+    assert_eq!((exit_status, &report["rows"][0]["remembered"]), (1, &json!(true)), "{report:#}");
+    assert_eq!(failures(&bed, 1), [format!("{FIRST} takeover")]);
+}
