@@ -38,8 +38,10 @@ boot_all() {
 # These two are about the last command's output, in $work/out.
 show() { sed 's/^/    /' "$work/out" | cut -c 1-300; }
 says() { tr -s '\n ' ' ' <"$work/out" | grep -qF -- "$1" || fail "expected: $1"; }
-# Runs a command in a terminal of 80 columns, and types what is on standard input.
-terminal() { admin env TERM=xterm script -qfec "stty cols 80; $*" /dev/null | sed -u 's/\r//; s/^^@//' >"$work/out"; }
+# Runs a command in a terminal of 80 columns, and types what is on standard input. $work/screen follows its output.
+terminal() {
+    admin env TERM=xterm script -qfec "stty cols 80; $*" /dev/null | tee "$work/screen" | sed 's/\r//; s/^^@//' >"$work/out"
+}
 # Runs the commands on standard input in a terminal, and answers each question with yes.
 run_with_yes() {
     put "$operator" /tmp/commands
