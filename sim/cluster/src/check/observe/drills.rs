@@ -103,7 +103,7 @@ impl Drills {
         may_arrive || memories.any(|memory| from < memory.possible_until)
     }
 
-    /// Whether a holder may have to leave them to a healthy host, as it does during the cluster's start-up.
+    /// Whether it may be a last resort for them even as their holder or without its partner, as during the cluster's start-up.
     pub(crate) fn may_yield(
         &self,
         world: &World<impl Simulated>,

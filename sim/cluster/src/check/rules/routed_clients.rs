@@ -106,9 +106,9 @@ impl RoutedClients {
                 && !world.is_added_by_hand(host, address)
                 && Demands::of(seen, &seen.hosts.get(host).file, address).are_met(other, from)
             {
-                // Beacons carry only ranks, and a failed drill makes the partner a last resort too.
+                // During the start-up, a partner that has failed a drill is a last resort too.
                 let group = group_of(&seen.hosts.get(other).file, address);
-                if is_degraded && seen.drills.may_have_failed(other, &group, from) {
+                if is_degraded && seen.drills.may_yield(world, other, &group, from) {
                     continue;
                 }
 

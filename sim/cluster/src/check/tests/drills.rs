@@ -37,10 +37,14 @@ fn untested_drill_clears_a_failed_test() -> Option<&'static str> {
 }
 
 fn failure_is_forgotten_before_a_failover() -> Option<&'static str> {
-    let mut cluster =
-        failed_on_n0(&[("prefer", "10.1.0.11@1+0+2"), ("invariants", "failed-drill-is-avoided")]);
+    let settings = [
+        ("prefer", "10.1.0.11@1+0+2"),
+        ("return-home-after", "1s"),
+        ("invariants", "failed-drill-is-avoided"),
+    ];
+    let mut cluster = failed_on_n0(&settings);
     cluster.ask_secretly(FORGET);
-    assert_eq!(cluster.broken_within(11), None);
+    assert_eq!(cluster.broken_within(2), None);
     cluster.act("power-off n1");
     cluster.broken_within(2)
 }
@@ -61,7 +65,7 @@ fn failed_holder_gives_its_address_up() -> Option<&'static str> {
 }
 
 fn failed_host_is_no_last_resort() -> Option<&'static str> {
-    let mut cluster = failed_on_n0(&[]);
+    let mut cluster = failed_on_n0(&[("invariants", "served-by-majority")]);
     cluster.ask_secretly(DRAIN);
     cluster.act("drain n1 force and drain n2 force");
     cluster.broken_within(6)
