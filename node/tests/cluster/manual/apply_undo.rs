@@ -174,6 +174,8 @@ fn slow_an_added_node_leaves_and_joins_again() {
 
     reader.on(2, "systemctl stop standin; kill $(cat /run/sshd.pid)");
     assert_refused(&reader, UNDO, "ssh cannot log in");
+    // Its last beacons count for a moment longer.
+    reader.on(0, "until standin apply --undo --dry-run --remove 10.0.0.3; do sleep 0.2; done");
     reader.on(0, &format!("{UNDO} --remove 10.0.0.3"));
     assert_files(&reader, &before);
     await_nodes(2);
