@@ -6,25 +6,6 @@ const ALL = 'everything';
 const filter = { kind: element('filter-kind'), host: element('filter-host'), text: element('filter-text') };
 let rows = ROWS;
 
-/** Changes of a service as lines beside those of the trace. */
-function serviceLines(service) {
-  const lines = [];
-  service.seen.forEach((span, at) => {
-    const before = service.seen[at - 1];
-    const after = before?.how === 'out' && !untilRepaired(before) ? `, after ${lasting(before.to - before.from)}` : '';
-    const by = hostNames(span.all);
-    const served = service.for_clients ? 'served by ' : '';
-    const told = {
-      never: span.removed && before ? 'removed from the configuration' : null,
-      out: `${service.for_clients ? 'no answer' : 'none'} ${during(span)}`,
-      served: `${served}${by}${after}`,
-      twice: `${service.for_clients ? 'split brain: ' : ''}${served}${by} at once, ${during(span)}`,
-    }[span.how];
-    if (told) lines.push({ time: span.from, host: null, kind: service.name, text: told, style: span.how, event: true });
-  });
-  return lines;
-}
-
 function traceLines(of = run) {
   const { words, lines } = of.trace;
   return lines.map(([time, host, kind, text]) => {

@@ -27,14 +27,6 @@ const heading = words => timeline.append(make('h3', {}, words));
 const finalOverlap = service => run.failure && service.for_clients
   && service.seen.find(span => span.how === 'twice' && span.from === run.end);
 
-/** The time that a service was out, in words. */
-function outage(service) {
-  const sum = how => service.seen.reduce((sum, span) => sum + (span.how === how ? span.to - span.from : 0), 0);
-  const [out, twice] = [sum('out'), sum('twice')];
-  const split = finalOverlap(service) ? 'split brain at the failure' : `${lasting(twice)} of split brain`;
-  return `${service.name}: ${lasting(out)} of downtime, ${split}`;
-}
-
 function addService(service) {
   const none = service.for_clients ? 'no answer' : 'none';
   const overlap = finalOverlap(service);
@@ -42,18 +34,7 @@ function addService(service) {
     paintService(pen, service.seen, scale, none);
     if (overlap) paintFinalOverlap(pen, overlap, scale);
   };
-  const tell = time => {
-    const span = service.seen[upTo(service.seen, time, span => span.from) - 1];
-    if (!span) return '';
-    const told = {
-      served: `served by ${hostNames(span.all)}`,
-      twice: `${service.for_clients ? 'split brain: ' : ''}served by ${hostNames(span.all)} at once`,
-      out: span.all.length ? `no answer: clients still send to a host other than ${hostNames(span.all)}` : none,
-      never: span.removed ? 'not configured' : 'not served yet',
-    };
-    return `${told[span.how]}, for ${lasting(span.to - span.from)} from ${moment(span.from)}`;
-  };
-  return addLane(service.name, outage(service), () => SERVICE_HEIGHT, paint, tell);
+  return addLane(service.name, outage(service), () => SERVICE_HEIGHT, paint, time => tellService(service, time));
 }
 
 /** Puts faults that overlap below each other, in a few rows at most. */

@@ -40,10 +40,11 @@ const FRAME: &str = include_str!("page.html");
 #[doc(hidden, alias = "internal")]
 pub const STYLE: &str = include_str!("page.css");
 /// In the order in which they need each other.
-const SCRIPTS: [&str; 10] = [
+const SCRIPTS: [&str; 11] = [
     include_str!("run.js"),
     include_str!("view.js"),
     include_str!("paint.js"),
+    include_str!("figures.js"),
     include_str!("lanes.js"),
     include_str!("operations.js"),
     include_str!("input.js"),

@@ -9,28 +9,6 @@ function addDetails(id, title, items) {
 
 const definitions = rows => rows.flatMap(([term, text]) => [make('dt', {}, term), make('dd', {}, text)]);
 
-function addSummary() {
-  const { verdict, tone, caveat, result, invariants, downtime, exits } = run.summary;
-  element('verdict').textContent = verdict;
-  element('verdict').className = tone;
-  element('caveat').hidden = !caveat;
-  // An incident's cause comes before remarks about its recordings.
-  if (recorded) element('summary').after(element('caveat'));
-  // Every other part was between backticks.
-  element('caveat').append(...(caveat ?? '').split('`').map((part, at) => at % 2 ? make('code', {}, part) : part));
-  const faults = run.faults.filter(fault => fault.text !== 'heal').length;
-  const size = `${counted(run.nodes, 'host')}, ${counted(faults, 'fault')}, ${lasting(run.end)} ${recorded ? 'recorded' : 'simulated'}. `;
-  element('summary').textContent = rehearsal ? result : recorded ? `${result} ${size}` : size + result;
-  addDetails('invariants', `Invariants that held: ${invariants.map(([name]) => name).join(', ')}`,
-    definitions(invariants.map(([name, statement]) => [name, statement.replaceAll('`', '')])));
-  addDetails('exits', `Daemon exits${run.failure ? '' : ', expected under these faults'}`,
-    exits.map(exit => make('li', {}, withHostNames(exit))));
-  if (!downtime) return;
-  element('causes').hidden = false;
-  element('causes-heading').textContent = `Why ${downtime[0]} was down`;
-  element('causes').lastElementChild.append(...definitions(downtime[1].map(([cause, time]) => [lasting(time), cause])));
-}
-
 function addHeading() {
   const { failure } = run;
   element('title').textContent = run.title;
@@ -55,32 +33,6 @@ function addHeading() {
   row('Invariant', failure.expected);
   row('Found by', failure.signature);
   marks.append(make('div', { class: 'failure', 'data-at': failure.at }, make('span', {}, 'failed here')));
-}
-
-function addStretches() {
-  element('worst').hidden = !run.stretches.length;
-  // What broke comes before what is only measured.
-  if (run.failure) element('timeline').after(element('worst'), element('causes'));
-  element('stretches').append(...run.stretches.map(({ services: places, twice, from, to, hosts }) => {
-    const [first, ...others] = places.sort((one, other) => one - other).map(place => services[place].name);
-    const name = others.length ? `${first} and ${counted(others.length, 'other')}` : first;
-    const told = twice ? `split brain: ${name} on ${others.length ? 'two hosts' : hostNames(hosts)}` : `downtime of ${name}`;
-    const words = make('span', {}, told);
-    return make('li', { class: twice ? 'twice' : 'out' }, make('b', {}, from === run.end ? 'at end' : lasting(to - from)),
-      make('p', {}, make('a', { href: linkAround(from, to) }, words), ` at ${moment(from, 0)}`));
-  }));
-}
-
-/** A rehearsal brings its own figures, so that they are those of its report. */
-function addRehearsal() {
-  const { caption, table, links, assumed } = rehearsal;
-  element('worst-heading').textContent = caption;
-  const row = (cells, place) => make('tr', {}, ...cells.map(cell => make(place ? 'td' : 'th', {}, cell)));
-  element('stretches').replaceWith(make('table', { id: 'figures' }, ...table.map(row)));
-  document.querySelector('.again').replaceWith(
-    make('nav', {}, ...links.map(([href, text]) => make('a', { href }, text))),
-    ...assumed.map(text => make('p', { class: 'assumed' }, `Assumed: ${text}`)));
-  element('in-view').hidden = true;
 }
 
 function addLegend() {
@@ -119,18 +71,6 @@ function tellSpan() {
   const named = view.from === run.focus[0] && view.to === run.focus[1] && !focusIsAll;
   element('span').textContent = rehearsal ? `Timeline from ${moment(view.from)} to ${moment(view.to)}`
     : `${named ? `${FOCUS}: ` : ''}${lasting(view.to - view.from)} from ${moment(view.from)}`;
-}
-
-/** Says in words what the lanes show. */
-function tellView() {
-  const told = services.filter(service => service.for_clients).map(service => {
-    const out = service.seen.filter(span => span.how === 'out' && span.to > view.from && span.from < view.to)
-      .reduce((sum, span) => sum + Math.min(span.to, view.to) - Math.max(span.from, view.from), 0);
-    return { name: service.name, out };
-  }).filter(({ out }) => out).sort((one, other) => other.out - one.out);
-  const words = told.slice(0, 4).map(({ name, out }) => `${name} for ${lasting(out)}`).join(', ');
-  const more = told.length > 4 ? `, and ${told.length - 4} more` : '';
-  element('in-view').textContent = words ? `No answer from ${words}${more}.` : '';
 }
 
 function chooseTheme(theme) {
