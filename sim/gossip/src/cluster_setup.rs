@@ -13,7 +13,7 @@ use standin_sim_engine::plan::Setup;
 use standin_sim_engine::world::disk::Disk;
 use standin_sim_engine::world::fault::interface_name;
 use standin_sim_engine::world::ids::{HostId, Net};
-use standin_sim_engine::world::input_text::variant;
+use standin_sim_engine::world::input_text::{Envelope, variant};
 use standin_sim_engine::world::kernel::Kernel;
 use standin_sim_engine::world::{Boot, World};
 
@@ -210,6 +210,10 @@ impl Boot<Gossip> for Cluster {
 
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         packet_text::describe(bytes)
+    }
+
+    fn envelope(&self, bytes: &[u8]) -> Envelope {
+        packet_text::envelope(bytes)
     }
 }
 

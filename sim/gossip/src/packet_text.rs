@@ -1,12 +1,24 @@
-//! Redis Cluster's packets in words, for a trace of inputs.
+//! Redis Cluster's packets in words, for a trace of inputs and for a page.
 
 use standin_gossip::wire::{Body, Bus, Packet};
 use standin_sim_engine::kit_helpers::packets_in_words;
-use standin_sim_engine::world::input_text::{text_or_size, variant};
+use standin_sim_engine::world::input_text::{Envelope, Exchange, text_or_size, variant};
 
 /// What the packets in a piece of a stream say; a client's text, or the size of anything else.
 pub(super) fn describe(bytes: &[u8]) -> String {
     packets_in_words::<Bus>(bytes, packet).unwrap_or_else(|| text_or_size(bytes))
+}
+
+/// A vote waits for the disk, so only its epoch tells which request it answers.
+pub(super) fn envelope(bytes: &[u8]) -> Envelope {
+    let Ok(packet) = Packet::read(bytes) else { return Envelope::default() };
+    let epoch = packet.current_epoch.0;
+    let exchange = if matches!(packet.body, Body::AuthRequest) {
+        Some(Exchange::Request(epoch))
+    } else {
+        matches!(packet.body, Body::AuthAck).then_some(Exchange::Reply(epoch))
+    };
+    Envelope { sender_id: packet.sender.map(|id| format!("{id:.8}")), exchange }
 }
 
 fn packet(frame: &[u8]) -> String {
@@ -22,9 +34,9 @@ fn packet(frame: &[u8]) -> String {
             format!(": the slots of {} in epoch {}", node(id), config_epoch.0)
         }
         Body::Publish { channel, .. } => format!(": channel {}", text_or_size(channel)),
-        Body::Module { .. } | Body::AuthRequest | Body::AuthAck | Body::MfStart | Body::Unknown(_) => {
-            String::new()
-        }
+        Body::AuthRequest => ": asks for a vote".to_owned(),
+        Body::AuthAck => ": gives its vote".to_owned(),
+        Body::Module { .. } | Body::MfStart | Body::Unknown(_) => String::new(),
     };
     format!("{kind} from {sender}, {epochs}{about}")
 }

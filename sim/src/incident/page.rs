@@ -22,7 +22,6 @@ use crate::world::ids::HostId;
 use crate::world::time::Moment;
 use standin_sim_engine::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
 
-const MESSAGES_MAX: usize = 4_000;
 /// The times around the incident at which the page has each host's state, in milliseconds.
 const STATE_TIMES: [i64; 7] = [-2_000, -500, 0, 250, 500, 1_000, 3_000];
 const STATE_BYTES_MAX: usize = 8 << 20;
@@ -81,7 +80,7 @@ impl Incident<'_> {
                 .iter()
                 .flat_map(|one| one.removed.iter().map(|(from, to)| (one.address, *from, *to)))
                 .collect(),
-            messages: self.arrows(cursor),
+            messages: self.arrows(),
             states: self.states(cursor),
         };
         write_recorded(
@@ -214,20 +213,15 @@ impl Incident<'_> {
         }
     }
 
-    /// The messages nearest to a moment, each with its text.
-    fn arrows(&self, around: Moment) -> Vec<(Arrow, String)> {
+    /// The messages in the order of time, each with its text.
+    fn arrows(&self) -> Vec<(Arrow, String)> {
         let moment = |(run, at): Stamp| self.runs[run].clock.moment(at);
         let mut all: Vec<_> =
             self.messages.iter().filter_map(|it| Some((moment(it.sent.or(it.received)?), it))).collect();
         all.sort_by_key(|(at, _)| *at);
-        let first = all
-            .partition_point(|(at, _)| *at < around)
-            .saturating_sub(MESSAGES_MAX / 2)
-            .min(all.len().saturating_sub(MESSAGES_MAX));
-        let kept = &all[first..all.len().min(first + MESSAGES_MAX)];
         // What is sent in the turn in which a message arrives answers it.
         let arrivals: FxHashMap<Stamp, usize> =
-            kept.iter().enumerate().filter_map(|(place, (_, it))| Some((it.received?, place))).collect();
+            all.iter().enumerate().filter_map(|(place, (_, it))| Some((it.received?, place))).collect();
         let covered: Vec<_> = self.all_hosts().map(|host| self.covered(host)).collect();
         let names = self.names_by_number();
         let arrow = |(place, (at, message)): (usize, &(Moment, &Message<'_>))| {
@@ -243,7 +237,7 @@ impl Incident<'_> {
                 })),
             )
         };
-        kept.iter().enumerate().map(arrow).collect()
+        all.iter().enumerate().map(arrow).collect()
     }
 
     fn states(&self, around: Moment) -> Vec<(Moment, HostId, String)> {

@@ -3,109 +3,183 @@
 const ARROW_ROWS = 18;
 // Rows above the moment that was asked for.
 const LEAD = 6;
+// With more hosts, only those that take part in the rows shown get a column.
+const ALL_COLUMNS_MAX = 8;
 // A host's column has room for the longest name, within limits.
-const COLUMN_REM = Math.min(Math.max(2, ...hosts.map((_, host) => hostName(host).length * 0.55 + 0.75)), 9);
+const COLUMN_REM = Math.min(Math.max(1.75, ...shortNames.map(name => name.length * 0.55 + 0.2)), 9);
+// What a row needs beside the columns, for its time and its text.
+const WORDS_REM = 23;
 
-/** A run's messages and trace lines in the order of time, and which of them are shown. */
-function chartOf(of) {
-  const { words, messages } = of.close_up;
-  const arrows = messages.map(([time, from, to, text, read, lost, cause]) => (
-    { time, from, to, text: words[text], read, lost, cause }));
-  arrows.forEach(arrow => { arrow.cause = arrows[arrow.cause]; });
-  const lines = traceLines(of).filter(line => !['input', 'effect', 'lost'].includes(line.kind));
-  const rows = [...lines, ...arrows].sort((one, other) => one.time - other.time);
-  return { of, arrows, rows, first: 0, followed: null };
-}
-const charts = [run, run.passing].filter(Boolean).map(chartOf);
-let cursor = run.cursor;
+const charts = histories.map(history => (
+  { history, allRows: history.rows.filter(row => !DETAIL_KINDS.includes(row.kind)), rows: [], first: 0, box: make('div', {}) }));
 
-/** What led to a message, itself, and all that came of it. */
-function chain({ arrows, followed }) {
-  const found = new Set([followed]);
-  arrows.forEach(arrow => found.has(arrow.cause) && found.add(arrow));
-  for (let arrow = followed; arrow; arrow = arrow.cause) found.add(arrow);
-  return arrows.filter(arrow => found.has(arrow));
-}
+const isFollowedIn = chart => place.followed?.of === chart.history.of;
+/** The chart that Earlier and Later turn over. */
+const leadingChart = () => charts.find(isFollowedIn) ?? charts[0];
+const firstRowAt = (rows, time) => upTo(rows, time - 1, row => row.time);
 
-function chartRow(chart, row, columns) {
-  const x = host => (columns.indexOf(host) + 0.5) / columns.length * 100;
-  const time = make('time', {}, timestamp(row.time, 4));
-  if (row.kind) {
-    const dot = row.event ? '' : make('i', { class: 'dot', style: `left:${x(row.host)}%` });
-    const words = make('span', { title: row.text }, make('b', {}, row.kind), ` ${row.text}`);
-    return make('div', { class: `row ${row.style}` }, time, make('span', { class: 'hosts' }, dot), words);
-  }
-  const [from, to] = [x(row.from), x(row.to)];
-  const style = `left:${Math.min(from, to)}%;width:${Math.abs(to - from)}%`;
-  const arrow = make('i', { class: from === to ? 'dot' : to < from ? 'arrow back' : 'arrow', style });
-  const read = row.read === null ? (recorded ? 'arrival not recorded' : 'not read') : `read after ${lasting(row.read - row.time)}`;
-  const end = row.lost ? `lost, ${row.lost}` : read;
-  const late = row.read === null || row.read - row.time > SECOND / 10;
-  const title = `${hostName(row.from)} to ${hostName(row.to)}, ${end}: ${row.text}`;
-  const button = make('button', { class: row.lost ? 'row lost' : 'row', title, 'aria-pressed': row === chart.followed },
-    time, make('span', { class: 'hosts' }, arrow),
-    make('span', {}, late || chart.followed ? make('b', {}, `${end}: `) : '', row.text));
-  button.addEventListener('click', () => {
-    chart.followed = row === chart.followed ? null : row;
-    showArrows();
-    element('runs').querySelector('[aria-pressed=true]')?.focus();
-  });
-  return button;
-}
-
-function drawChart(chart) {
-  const rows = chart.followed ? chain(chart) : chart.rows.slice(chart.first, chart.first + ARROW_ROWS);
-  const named = rows.flatMap(row => row.kind ? row.host ?? [] : [row.from, row.to]);
-  const columns = [...new Set([...named, ...run.nodes <= 8 ? hosts.keys() : []])].sort((one, other) => one - other);
-  const heads = columns.map(host => Object.assign(make('button', { title: `Show the state of ${hostName(host)}` }, hostName(host)),
-    { onclick: () => showState(chart.of, host, chart.followed?.time ?? cursor) }));
-  const title = chart.of === run ? 'This run' : `Passes: ${chart.of.title}`;
-  return make('div', { class: chart.followed ? 'followed' : '', style: `--hosts:${columns.length || 1};--column:${COLUMN_REM}rem` },
-    run.passing ? make('h3', { title }, title) : '',
-    make('div', { class: 'row' }, make('span', {}), make('span', { class: 'heads' }, ...heads)),
-    ...rows.map(row => chartRow(chart, row, columns)));
-}
-
-function showArrows() {
-  element('runs').replaceChildren(...charts.map(drawChart));
-  element('unfollow').hidden = !charts.some(chart => chart.followed);
-  element('arrows-heading').textContent = `Messages around ${moment(cursor, 3)}`;
-}
-
-function moveCursor(time, first) {
-  cursor = time;
-  charts.forEach(chart => {
-    chart.first = Math.max(upTo(chart.rows, time - 1, row => row.time) - LEAD, 0);
-    chart.followed = null;
-  });
-  charts[0].first = first ?? charts[0].first;
-  showArrows();
+/** The place of one of these rows, as the URL has it. Many rows can have one time. */
+function placeOfRow(rows, index) {
+  const at = rows[index].time;
+  return { at, row: index - firstRowAt(rows, at) };
 }
 
 function addArrows() {
-  const [{ arrows, rows }] = charts;
-  const [from, to] = [arrows[0]?.time, arrows.at(-1)?.time];
-  element('arrows-hint').append('Click a message to follow it, a host for its state, the timeline for another moment. ',
-    ...arrows.length ? ['This file has the messages ',
-      make('a', { href: link(from, to) }, `from ${moment(from)} to ${moment(to)}`), '.'] : []);
-  for (const [id, by] of [['earlier', -ARROW_ROWS], ['later', ARROW_ROWS], ['unfollow', 0]]) {
-    element(id).addEventListener('click', () => {
-      const first = Math.max(Math.min(charts[0].first + by, rows.length - LEAD - 1), 0);
-      moveCursor(rows[first + LEAD]?.time ?? cursor, first);
-    });
-  }
-  let pressed = null;
-  timeline.addEventListener('pointerdown', event => { pressed = event; });
-  timeline.addEventListener('pointerup', event => {
-    const lane = lanes.find(({ row }) => row.contains(pressed?.target));
-    if (!lane || event.button || Math.abs(event.clientX - pressed.clientX) > 3) return;
-    if (shareOf(event) >= 0) moveCursor(view.from + shareOf(event) * (view.to - view.from));
-    if (lane.host !== undefined) showState(lane.of, lane.host, cursor);
-  });
-  whenShown(() => moved() && (cursor < view.from || cursor > view.to) && moveCursor((view.from + view.to) / 2));
-  moveCursor(cursor);
+  element('arrows').hidden = !!rehearsal;
+  if (rehearsal) return;
+
+  addScope();
+  addNodeIds();
+  element('runs').append(...charts.map(chart => chart.box));
+  element('runs').style.setProperty('--chart', `${Math.max(32, run.nodes * COLUMN_REM + WORDS_REM)}rem`);
+  element('earlier').addEventListener('click', () => turnOver(-ARROW_ROWS));
+  element('later').addEventListener('click', () => turnOver(ARROW_ROWS));
+  element('unfollow').addEventListener('click', unfollow);
+
+  const mark = make('div', { class: 'cursor' });
+  marks.append(mark);
+  whenShown(() => { mark.dataset.at = cursor(); });
+  whenPlaceChanges(showArrows);
+  whenPlaceChanges(repaint);
+  whenWidthChanges(element('runs'), showArrows);
 }
 
-// Scrolling repaints too, and must leave the arrows where they are.
-let lastView = '';
-const moved = () => lastView !== (lastView = link(view.from, view.to));
+/** Says which of the run's messages the file has. */
+function addScope() {
+  const { messages, left_out: gaps, messages_max: limit } = run.close_up;
+  const missing = gaps.reduce((sum, [, , count]) => sum + count, 0);
+  const scope = missing
+    ? [`This file has ${number(messages.length)} of ${counted(messages.length + missing, 'message')}, since its limit is ${number(limit)}: `,
+      `those nearest to ${run.failure ? 'the failure, and to ' : ''}the start and the end of each outage that it lists. `,
+      make('code', {}, '--trace inputs'), ' prints them all.']
+    : [messages.length ? `This file has all ${counted(messages.length, 'message')}.` : 'There are no messages.'];
+  element('arrows-scope').append(...scope);
+}
+
+function addNodeIds() {
+  const byHost = [...hostsById].map(([id, owners]) => [hostNames([...owners]), id]);
+  addDetails('node-ids', 'Node IDs: what the nodes call each other. The host follows in brackets.',
+    definitions(byHost.sort(([one], [other]) => one.localeCompare(other, 'en', { numeric: true }))));
+}
+
+/** Links to the messages at both ends of an outage. */
+function messageLinks(from, to) {
+  if (!hasMessages) return '';
+  const link = (at, words) => timeLink(spanTarget(from, to, at), 'arrows', words);
+  const ends = to > from && to < run.end ? ['Messages at its ', link(from, 'start'), ' and ', link(to, 'end')]
+    : ['Messages at its ', link(from, 'start')];
+  return make('small', {}, ...ends);
+}
+
+function turnOver(by) {
+  const { rows, first } = leadingChart();
+  const index = Math.min(Math.max(first + by, 0) + LEAD, rows.length - 1);
+  go(placeOfRow(rows, index));
+}
+
+/** Shows all messages again, around the one that was followed. */
+function unfollow() {
+  const { followed } = place;
+  const rows = filtered(charts[0].allRows);
+  const index = rows.indexOf(followed);
+  go({ ...unfollowed(), ...index < 0 ? {} : placeOfRow(rows, index) });
+  focusRow(followed);
+}
+
+function follow(message) {
+  if (message === place.followed) return unfollow();
+  go({ ...NO_MOMENT, followed: message });
+  focusRow(message);
+}
+
+const focusRow = message => charts.find(chart => chart.history.of === message.of).box
+  .querySelector(`[data-message="${message.number}"]`)?.focus();
+
+function showArrows() {
+  charts.forEach(drawChart);
+  const { rows, first } = leadingChart();
+  element('earlier').disabled = first === 0;
+  element('later').disabled = first + ARROW_ROWS >= rows.length;
+  element('unfollow').hidden = !place.followed;
+  element('arrows-heading').textContent = place.followed
+    ? `Causes and effects of a message at ${moment(place.followed.time, 3)}`
+    : `Messages around ${moment(cursor(), 3)}`;
+}
+
+function drawChart(chart) {
+  const { history, box } = chart;
+  const isFollowed = isFollowedIn(chart);
+  chart.rows = isFollowed ? chainOf(history, place.followed) : filtered(chart.allRows);
+  const current = isFollowed && place.at === null ? chart.rows.indexOf(place.followed)
+    : firstRowAt(chart.rows, cursor()) + (chart === leadingChart() ? place.row : 0);
+  chart.first = Math.max(Math.min(current - LEAD, chart.rows.length - ARROW_ROWS), 0);
+  const rows = chart.rows.slice(chart.first, chart.first + ARROW_ROWS);
+
+  const named = rows.flatMap(row => row.isMessage ? [row.from, row.to] : row.host ?? []);
+  const columns = [...new Set([...named, ...run.nodes <= ALL_COLUMNS_MAX ? hosts.keys() : []])].sort((one, other) => one - other);
+  const remSize = parseFloat(getComputedStyle(document.documentElement).fontSize);
+  box.classList.toggle('list', (columns.length * COLUMN_REM + WORDS_REM) * remSize > box.clientWidth + 1);
+  box.style.setProperty('--hosts', columns.length || 1);
+  box.style.setProperty('--column', `${COLUMN_REM}rem`);
+
+  const drawn = rows.map(row => row.isMessage ? messageRow(row, columns) : lineRow(row, columns));
+  if (!isFollowed) drawn[current - chart.first]?.classList.add('current');
+  const title = history.of === run ? 'This run' : `Passes: ${history.of.title}`;
+  const heads = make('span', { class: 'heads' }, ...columns.map(host => hostButton(history.of, host)));
+  box.replaceChildren(
+    run.passing ? make('h3', {}, title) : '',
+    chartNote(chart, rows),
+    make('div', { class: 'row' }, make('span', {}), heads),
+    ...drawn);
+}
+
+/** How many rows match the filter, and which messages are missing among these. */
+function chartNote(chart, rows) {
+  const { of } = chart.history;
+  if (isFiltered() && !isFollowedIn(chart)) {
+    const messages = chart.rows.filter(row => row.isMessage).length;
+    const found = `Found in this file: ${counted(messages, 'message')} and ${counted(chart.rows.length - messages, 'event')}. `;
+    return make('p', { class: 'note' }, found, make('span', {}, missingMessages(of, 0, of.end)));
+  }
+  const times = [cursor(), ...rows.map(row => row.time)];
+  return make('p', { class: 'note' }, make('span', {}, missingMessages(of, Math.min(...times), Math.max(...times))));
+}
+
+function hostButton(of, host) {
+  const button = make('button', { type: 'button', title: `Show the state of ${hostName(host)}` }, shortName(host));
+  button.addEventListener('click', () => showState(of, host, cursor()));
+  return button;
+}
+
+/** The middle of a host's column, in percent. */
+const columnMiddle = (columns, host) => (columns.indexOf(host) + 0.5) / columns.length * 100;
+
+/** A row, which is a button if it leads to a message. */
+function chartRow(row, message, figure, ...words) {
+  const drawn = make(message ? 'button' : 'div', { class: `row ${row.lost ? 'lost' : row.style ?? ''}` },
+    make('time', {}, timestamp(row.time, 4)), make('span', { class: 'hosts' }, figure), make('span', {}, ...words));
+  if (message) drawn.addEventListener('click', () => follow(message));
+  return drawn;
+}
+
+function lineRow(line, columns) {
+  const dot = line.host === null ? '' : make('i', { class: 'dot', style: `left:${columnMiddle(columns, line.host)}%` });
+  const host = line.host === null ? '' : make('span', { class: 'route' }, `${shortName(line.host)} `);
+  const message = line.message === place.followed ? null : line.message;
+  return chartRow(line, message, dot, host, make('b', {}, line.kind), ` ${line.text}`);
+}
+
+function messageRow(message, columns) {
+  const from = columnMiddle(columns, message.from);
+  const to = columnMiddle(columns, message.to);
+  const style = `left:${Math.min(from, to)}%;width:${Math.abs(to - from)}%`;
+  const arrow = make('i', { class: from === to ? 'dot' : to < from ? 'arrow back' : 'arrow', style });
+  const isLate = message.read === null || message.read - message.time > SECOND / 10;
+  const end = isLate || place.followed?.of === message.of ? make('em', {}, ` ${fate(message)}`) : '';
+
+  const drawn = chartRow(message, message, arrow, make('span', { class: 'route' }, `${route(message)} `), message.text, end);
+  drawn.title = `${hostName(message.from)} to ${hostName(message.to)}, ${fate(message)}`;
+  drawn.dataset.message = message.number;
+  drawn.setAttribute('aria-pressed', message === place.followed);
+  return drawn;
+}

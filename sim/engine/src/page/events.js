@@ -1,67 +1,61 @@
-// The table of what happened in the time that is shown: faults and outages, and the trace on demand.
+// The table of what happened in the time that is shown: faults and outages, and on demand the trace and the messages.
 
 const ROWS = 100;
-const EVENTS = 'faults and downtime';
-const ALL = 'everything';
-const filter = { kind: element('filter-kind'), host: element('filter-host'), text: element('filter-text') };
-let rows = ROWS;
+let rowsShown = ROWS;
 
-function traceLines(of = run) {
-  const { words, lines } = of.trace;
-  return lines.map(([time, host, kind, text]) => {
-    const event = host === null;
-    return { time, host, kind: words[kind], text: words[text], style: event ? 'fault' : '', event };
+function addTable() {
+  element('more-rows').addEventListener('click', () => {
+    rowsShown += 5 * ROWS;
+    showTable();
+  });
+  whenPlaceChanges(() => {
+    rowsShown = ROWS;
+    showTable();
   });
 }
 
-const happened = [...traceLines(), ...services.flatMap(serviceLines)].sort((one, other) => one.time - other.time);
+function showTable() {
+  const kind = shownKind();
+  const isOfKind = GROUPS.get(kind) ?? (row => row.kind === kind && !row.event);
+  const inRun = filtered(histories[0].rows.filter(isOfKind));
+  const found = inRun.filter(row => isInView(row.time));
+  element('messages').classList.toggle('hostless', found.every(row => row.host === null));
+  element('messages').tBodies[0].replaceChildren(...found.slice(0, rowsShown).map(tableRow));
 
-function addFilter() {
-  const kinds = [...new Set(happened.filter(line => !line.event).map(line => line.kind))].sort();
-  filter.kind.append(...[EVENTS, ALL, ...kinds].map(kind => new Option(kind)));
-  filter.host.append(new Option('any', ''), ...hosts.map((_, host) => new Option(hostName(host), host)));
-  element('filter').addEventListener('input', () => {
-    rows = ROWS;
-    showMessages();
-  });
-  element('filter').addEventListener('submit', event => event.preventDefault());
-  element('more').lastElementChild.addEventListener('click', () => {
-    rows += 5 * ROWS;
-    showMessages();
-  });
-}
+  const elsewhere = searchText() ? inRun.length - found.length : 0;
+  element('more').firstElementChild.textContent = [
+    found.length > rowsShown ? `The first ${number(rowsShown)} of ${number(found.length)}.` : '',
+    found.length ? '' : 'Nothing of that kind in the time shown above.',
+    elsewhere ? `${number(elsewhere)} at other times.` : '',
+  ].join(' ').trim();
+  element('more-rows').hidden = found.length <= rowsShown;
+  element('more-time').hidden = !elsewhere;
 
-/** Whether a line is asked for. A fault is a host's if its words name it. */
-function wanted(line) {
-  const kind = filter.kind.value;
-  const host = filter.host.value;
-  const text = filter.text.value.trim().toLowerCase();
-  return (kind === ALL || (kind === EVENTS ? line.event : line.kind === kind && !line.event))
-    && (!host || (line.host === null ? line.text.split(/:? |,/).some(word => word === 'all' || word === hostName(host)) : line.host === +host))
-    && (!text || `${line.kind} ${line.text}`.toLowerCase().includes(text));
-}
-
-function messageRow(line) {
-  const time = make('a', { href: linkAround(line.time, line.time) }, timestamp(line.time, 6));
-  const host = line.host === null ? '' : hostName(line.host);
-  return make('tr', { class: line.style },
-    make('td', {}, time), make('td', {}, host), make('td', {}, make('b', {}, line.kind), ` ${line.text}`));
-}
-
-function showMessages() {
-  const first = upTo(happened, view.from - 1, line => line.time);
-  const found = happened.slice(first, upTo(happened, view.to, line => line.time)).filter(wanted);
-  element('messages').classList.toggle('hostless', found.every(line => line.host === null));
-  element('messages').tBodies[0].replaceChildren(...found.slice(0, rows).map(messageRow));
-  const more = element('more');
-  more.firstElementChild.textContent = found.length > rows
-    ? `The first ${rows} of ${number(found.length)}.`
-    : found.length ? '' : 'Nothing of that kind in the time shown above.';
-  more.lastElementChild.hidden = found.length <= rows;
-  const gaps = run.trace.left_out.filter(([from, to]) => from <= view.to && to >= view.from);
-  const missing = gaps.reduce((sum, [, , count]) => sum + count, 0);
+  const listsMessages = isOfKind({ isMessage: true });
   const note = element('left-out');
-  note.hidden = !missing;
-  note.textContent = `${counted(missing, 'line')} of the trace, from ${gaps.map(([from, to]) => `${moment(from)} to ${moment(to)}`)
-    .slice(0, 3).join(', from ')} are not in this file. To see them: ${run.traced}`;
+  note.textContent = [missingLines(), listsMessages ? missingMessages(run, view.from, view.to) : ''].join(' ').trim();
+  note.hidden = !note.textContent;
+}
+
+function tableRow(row) {
+  // The link of a search result keeps the other results.
+  const span = searchText() || row.isMessage ? view : spanTarget(row.time, row.time);
+  const target = row.isMessage ? { ...span, followed: row } : { ...span, at: row.time };
+  const time = make('td', {}, placeLink(target, hasMessages ? 'arrows' : 'timeline', timestamp(row.time, 6)));
+  if (row.isMessage) {
+    const loss = row.lost ? make('b', {}, ` ${fate(row)}`) : '';
+    return make('tr', { class: row.lost ? 'out' : '' }, time, make('td', {}, route(row)), make('td', {}, row.text, loss));
+  }
+  const host = row.host === null ? make('td', {}) : make('td', { title: hostName(row.host) }, shortName(row.host));
+  return make('tr', { class: row.style }, time, host, make('td', {}, make('b', {}, row.kind), ` ${row.text}`));
+}
+
+/** Says which lines of the time shown the file lacks; empty if it has them all. */
+function missingLines() {
+  const gaps = run.trace.left_out.filter(([from, to]) => from <= view.to && to >= view.from);
+  if (!gaps.length) return '';
+
+  const count = gaps.reduce((sum, [, , missing]) => sum + missing, 0);
+  const times = gaps.slice(0, 3).map(([from, to]) => `from ${moment(from)} to ${moment(to)}`).join(', ');
+  return `${counted(count, 'line')} of the trace, ${times} are not in this file. To see them: ${run.traced}`;
 }

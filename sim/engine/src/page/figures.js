@@ -32,7 +32,7 @@ function addStretches() {
     const told = twice ? `split brain: ${name} on ${others.length ? 'two hosts' : hostNames(hosts)}` : `downtime of ${name}`;
     const words = make('span', {}, told);
     return make('li', { class: twice ? 'twice' : 'out' }, make('b', {}, from === run.end ? 'at end' : lasting(to - from)),
-      make('p', {}, make('a', { href: linkAround(from, to) }, words), ` at ${moment(from, 0)}`));
+      make('p', {}, timeLink(spanTarget(from, to), 'timeline', words), ` at ${moment(from, 0)}`), messageLinks(from, to));
   }));
 }
 

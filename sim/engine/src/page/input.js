@@ -1,18 +1,25 @@
 // Wheel, drag, touch and keys.
 
 const tip = element('tip');
-const pointers = new Map();
 const shareOf = event => (event.clientX - overview.getBoundingClientRect().left) / plotWidth;
-let held = null;
 
+// A pointer that moves by fewer pixels clicks, or scrolls the page.
+const DRAG_MIN = 5;
+/** Where each finger or the mouse is, as a share of the width. */
+const pointers = new Map();
+let held = null;
+let isDragging = false;
+
+// The wheel alone scrolls the page. Browsers report a pinch on a touchpad as the wheel with Ctrl.
 timeline.addEventListener('wheel', event => {
-  const sideways = event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY);
-  // Nothing is farther out than the whole run: there the page scrolls.
-  if (!sideways && event.deltaY > 0 && view.to - view.from >= run.end) return;
+  const zooms = event.ctrlKey || event.metaKey;
+  const isSideways = event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY);
+  if (!zooms && !isSideways) return;
+
   event.preventDefault();
-  const turned = (event.deltaMode ? 30 : 1) * (sideways ? event.deltaX || event.deltaY : event.deltaY);
-  if (sideways) pan(turned / plotWidth);
-  else zoom(Math.exp(turned * 0.002), Math.min(Math.max(shareOf(event), 0), 1));
+  const pixels = event.deltaMode ? 30 : 1;
+  if (zooms) zoom(Math.exp(event.deltaY * pixels * 0.004), Math.min(Math.max(shareOf(event), 0), 1));
+  else pan((event.deltaX || event.deltaY) * pixels / plotWidth);
 }, { passive: false });
 
 /** What the fingers or the mouse hold: the time between them. */
@@ -22,18 +29,27 @@ function grasp() {
 }
 
 timeline.addEventListener('pointerdown', event => {
-  if (event.button || shareOf(event) < 0) return;
+  if (event.isPrimary) {
+    pointers.clear();
+    isDragging = false;
+  }
+  if (event.button || shareOf(event) < 0 || event.target.closest('button')) return;
   pointers.set(event.pointerId, shareOf(event));
-  timeline.setPointerCapture(event.pointerId);
-  timeline.classList.add('dragged');
   tip.hidden = true;
   grasp();
 });
+
 timeline.addEventListener('pointermove', event => {
   if (!pointers.has(event.pointerId)) return tellAt(event);
   pointers.set(event.pointerId, shareOf(event));
   const [one, other] = [...pointers.values()];
   const [first, second] = held.shares;
+  isDragging ||= other !== undefined || Math.abs(one - first) * plotWidth >= DRAG_MIN;
+  if (!isDragging) return;
+
+  // Not earlier: a captured pointer's click does not reach what is under it.
+  timeline.setPointerCapture(event.pointerId);
+  timeline.classList.add('dragged');
   const span = held.to - held.from;
   if (other === undefined) {
     const from = held.from - (one - first) * span;
@@ -44,11 +60,22 @@ timeline.addEventListener('pointermove', event => {
   const from = middle - (one + other) / 2 * wanted;
   show(from, from + wanted);
 });
-['pointerup', 'pointercancel'].forEach(name => timeline.addEventListener(name, event => {
-  pointers.delete(event.pointerId);
-  timeline.classList.toggle('dragged', pointers.size > 0);
-  grasp();
-}));
+
+for (const name of ['pointerup', 'pointercancel']) {
+  addEventListener(name, event => {
+    pointers.delete(event.pointerId);
+    if (!pointers.size) timeline.classList.remove('dragged');
+    grasp();
+  });
+}
+
+// A click chooses the moment of the messages. On a host, it also opens that host's state.
+timeline.addEventListener('click', event => {
+  const lane = lanes.find(({ row }) => row.contains(event.target));
+  if (!lane || isDragging || rehearsal) return;
+  if (event.target === lane.canvas) go({ ...NO_MOMENT, at: Math.round(view.from + shareOf(event) * (view.to - view.from)) });
+  if (lane.host !== undefined) showState(lane.of, lane.host, cursor());
+});
 
 /** Tells what was so at the pointer's time. */
 function tellAt(event) {
@@ -70,13 +97,17 @@ function moveTo(event) {
   const middle = shareOf(event) * run.end;
   show(middle - half, middle + half);
 }
+let overviewPressedAt = null;
 overview.addEventListener('pointerdown', event => {
+  overviewPressedAt = event.clientX;
   overview.setPointerCapture(event.pointerId);
-  moveTo(event);
 });
 overview.addEventListener('pointermove', event => {
-  if (event.buttons) moveTo(event);
+  if (!overview.hasPointerCapture(event.pointerId) || Math.abs(event.clientX - overviewPressedAt) < DRAG_MIN) return;
+  overviewPressedAt = -Infinity;
+  moveTo(event);
 });
+overview.addEventListener('click', moveTo);
 
 const keys = {
   ArrowLeft: () => pan(-0.2),
@@ -86,6 +117,7 @@ const keys = {
   '-': actions.out,
   0: actions.all,
   w: actions.worst,
+  '/': () => filter.text.focus(),
   '?': () => element('help').showModal(),
 };
 addEventListener('keydown', event => {

@@ -9,7 +9,7 @@ let plotWidth = 0;
 /** A lane with its name, painted while it is in sight. `height` tells how high it has to be for a time. */
 function addLane(name, title, height, paint, tell, host, of) {
   const canvas = make('canvas', { role: 'img', 'aria-label': title });
-  const label = make('span', { title: name }, name);
+  const label = make('span', {}, name);
   if (host !== undefined) {
     const colour = make('i', {});
     colour.style.background = `var(--host${host % HOST_COLOURS})`;
@@ -17,7 +17,7 @@ function addLane(name, title, height, paint, tell, host, of) {
   }
   const row = make('div', { class: host === undefined ? 'lane' : 'lane host' }, label, canvas);
   timeline.append(row);
-  lanes.push({ row, canvas, heightFor: height, height: 0, paint, tell, host, of });
+  lanes.push({ row, label, canvas, heightFor: height, height: 0, paint, tell, host, of });
   return row;
 }
 
@@ -60,7 +60,7 @@ function rowsIn(rows, from, to) {
 
 const tellFaults = (faults, time, near) => faults
   .filter(fault => fault.at - near <= time && time <= (fault.until ?? fault.at) + near)
-  .map(fault => fault.until === null ? fault.text : `${fault.text}, for ${lasting(fault.until - fault.at)}`);
+  .map(fault => fault.lasted ? `${fault.text}, ${fault.lasted}` : fault.text);
 
 /** A fault's text in the lane of its host. The texts of rehearsals and incidents end with the host. */
 const without = (text, host) => text.replace(`${rehearsal || recorded ? ':' : ''} ${host}`, '');
@@ -80,8 +80,8 @@ function addHost(of, states, host) {
     const span = states[upTo(states, time, span => span.from) - 1];
     return [span ? meaning(span.shown).means : '', ...tellFaults(faults, time, near)].join('\n');
   };
-  const height = (from, to) => STATE_HEIGHT + rowsIn(rows, from, to) * FAULT_HEIGHT + 9;
-  return addLane(hostName(host), `${hostName(host)}: ${counted(faults.length, 'fault')}`, height, paint, tell, host, of);
+  const height = (from, to) => STATE_HEIGHT + rowsIn(rows, from, to) * FAULT_HEIGHT + 5;
+  return addLane(hostName(host), `${hostName(host)} and its faults`, height, paint, tell, host, of);
 }
 
 /** Adds a lane for each; of very many only those with most trouble are shown at first. */
@@ -95,6 +95,7 @@ function addMany(things, what, add, trouble) {
   button.addEventListener('click', () => {
     hidden.forEach(row => { row.hidden = false; });
     button.remove();
+    timeline.focus({ preventScroll: true });
     repaint();
   });
   timeline.append(button);
@@ -120,7 +121,7 @@ function addLanes() {
     const height = (from, to) => Math.max(rowsIn(rows, from, to), 1) * FAULT_HEIGHT + 5;
     const paint = (pen, scale) => paintFaults(pen, rows, 2, scale);
     const tell = (time, near) => tellFaults(common, time, near).join('\n');
-    addLane('all hosts', `All hosts: ${counted(common.length, 'fault')}`, height, paint, tell);
+    addLane('all hosts', 'Faults of all hosts', height, paint, tell);
   }
   addMany(hosts, 'hosts', addHost.bind(null, run), timeUnwell);
   if (!run.passing) return;
@@ -183,7 +184,7 @@ function fitLanes(moving) {
     const height = Math.max(lane.heightFor(view.from, view.to), moving ? lane.height : 0);
     if (height === lane.height) return;
     lane.height = height;
-    lane.row.style.height = `${height}px`;
+    lane.canvas.style.height = `${height}px`;
   });
 }
 
@@ -206,7 +207,34 @@ function settle() {
   paintLanes();
 }
 
+// Labels get this share of the width at most. Longer ones stand above their lanes, so that none is cut.
+const LABEL_SHARE_MAX = 0.36;
+// For a host's colour, and the gap before the lane.
+const LABEL_EXTRA = 26;
+
+/** Divides the width between labels and lanes. */
 function measure() {
+  const section = element('timeline');
+  const { fontSize, fontFamily } = getComputedStyle(lanes[0].label);
+  const pen = document.createElement('canvas').getContext('2d');
+  pen.font = `${fontSize} ${fontFamily}`;
+  // All digits are as wide as the zero.
+  const widths = lanes.map(({ label }) => pen.measureText(label.textContent.replace(/\d/g, '0')).width);
+  const needed = Math.ceil(Math.max(...widths)) + LABEL_EXTRA;
+  const isStacked = needed > section.clientWidth * LABEL_SHARE_MAX;
+  section.classList.toggle('stacked', isStacked);
+  section.style.setProperty('--label', `${isStacked ? 0 : needed}px`);
+
   plotWidth = overview.clientWidth;
   repaint();
+}
+
+function whenWidthChanges(box, adapt) {
+  let width = box.clientWidth;
+  new ResizeObserver(() => {
+    if (box.clientWidth === width) return;
+    width = box.clientWidth;
+    // Adapting changes the height, which an observer must not do.
+    requestAnimationFrame(adapt);
+  }).observe(box);
 }

@@ -18,7 +18,7 @@ use std::io::{self, Write};
 #[cfg(feature = "cli")]
 #[doc(hidden, alias = "internal")]
 pub use self::close_up::Arrow;
-use self::close_up::CloseUp;
+use self::close_up::{CloseUp, Interest};
 use self::data::Data;
 #[cfg(feature = "cli")]
 #[doc(hidden, alias = "internal")]
@@ -40,13 +40,17 @@ const FRAME: &str = include_str!("page.html");
 #[doc(hidden, alias = "internal")]
 pub const STYLE: &str = include_str!("page.css");
 /// In the order in which they need each other.
-const SCRIPTS: [&str; 11] = [
+const SCRIPTS: &[&str] = &[
     include_str!("run.js"),
+    include_str!("names.js"),
     include_str!("view.js"),
+    include_str!("location.js"),
     include_str!("paint.js"),
     include_str!("figures.js"),
     include_str!("lanes.js"),
     include_str!("operations.js"),
+    include_str!("history.js"),
+    include_str!("filter.js"),
     include_str!("input.js"),
     include_str!("events.js"),
     include_str!("states.js"),
@@ -145,17 +149,19 @@ pub(crate) fn write_closely<K: Kit>(
         }
     }
     let Data { focus, cursor, end, .. } = data;
+    let interest = Interest::of(&data, outcome.failed_at);
     let mut run = Run::new(kit()?, setup, false);
     let explanation = run.explain();
-    data.close_up = CloseUp::of(run, focus, cursor, end, play).0;
+    data.close_up = CloseUp::of(run, &interest, play).0;
     let explanation = explanation.take();
     data.summary = Summary::of(outcome, &explanation);
     data.operations = operations::nearest(explanation.operations, outcome.failed_at.unwrap_or(cursor));
     data.focus = operations::focus(&data.operations, end).unwrap_or(focus);
     if let Some((title, plan)) = branches.as_ref().and_then(|it| it.passing.as_ref()) {
-        let (close_up, outcome) = CloseUp::of(Run::recorded(kit()?, setup), focus, cursor, end, |run| {
-            play_in(run, plan, Moment::NEVER)
-        });
+        let (close_up, outcome) =
+            CloseUp::of(Run::recorded(kit()?, setup), &interest.in_passing_run(), |run| {
+                play_in(run, plan, Moment::NEVER)
+            });
         let outcome = &*passed.insert(outcome);
         data.passing = outcome.recording.as_ref().map(|recording| {
             let mut passing = Data::new(Heading { title, ..heading }, outcome, recording);

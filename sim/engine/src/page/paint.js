@@ -100,7 +100,7 @@ function paintService(pen, seen, scale, none = '') {
   drawSpans(seen, scale, 0.5, span => span.how === 'served', (span, left, right) => {
     pen.fillStyle = hostColour(span.by);
     pen.fillRect(left, 0, right - left, height);
-    write(pen, [hostName(span.by)], left, right, height / 2 + 0.5, colours.ink);
+    write(pen, [hostName(span.by), shortName(span.by)], left, right, height / 2 + 0.5, colours.ink);
   });
   drawSpans(seen, scale, 0.5, span => span.how === 'never', (span, left, right) => {
     pen.fillStyle = colours.line;
@@ -119,7 +119,8 @@ function paintService(pen, seen, scale, none = '') {
     pen.strokeStyle = colours.ink;
     pen.lineWidth = 1.5;
     pen.strokeRect(left + 0.75, 0.75, Math.max(right - left - 1.5, 0.5), height - 1.5);
-    write(pen, [span.all.map(hostName).join(' + ')], left, right, height / 2 + 0.5, colours.ink);
+    const names = [hostName, shortName].map(name => span.all.map(name).join(' + '));
+    write(pen, names, left, right, height / 2 + 0.5, colours.ink);
   });
   drawSpans(seen, scale, 2, span => span.how === 'out', (span, left, right, part) => {
     pen.fillStyle = colours.bad;
@@ -132,7 +133,7 @@ function paintService(pen, seen, scale, none = '') {
 function paintFinalOverlap(pen, span, scale) {
   if (span.from < scale.from || span.from > scale.to) return;
   const height = SERVICE_HEIGHT - 3;
-  const text = `split brain: ${span.all.map(hostName).join(' + ')}`;
+  const text = `split brain: ${span.all.map(shortName).join(' + ')}`;
   const tip = scale.x(span.from);
   const left = tip - pen.measureText(text).width - 22;
   pen.fillStyle = colours.ink;

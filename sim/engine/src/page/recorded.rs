@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use standin_base::time::Duration;
 
-use super::close_up::{Arrow, CloseUp};
+use super::close_up::{Arrow, CloseUp, Interest};
 use super::data::Data;
 use super::{Heading, Summary, fill, stretches};
 use crate::outcome::Outcome;
@@ -27,7 +27,7 @@ pub struct Recorded {
     pub focus: (Moment, Moment),
     /// The moment in it that matters most.
     pub cursor: Moment,
-    /// Each with its text.
+    /// All messages in the order of time, each with its text.
     pub messages: Vec<(Arrow, String)>,
     /// The states of machines, as text.
     pub states: Vec<(Moment, HostId, String)>,
@@ -44,12 +44,12 @@ pub fn write_recorded(
     let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("there is no timeline"))?;
     let mut data = Data::new(heading, outcome, recording);
     (data.summary, data.focus, data.cursor) = (summary, recorded.focus, recorded.cursor);
-    data.close_up = CloseUp::of_recorded(recorded.messages, &recorded.states);
     (data.recorded, data.began) = (Some(recorded.hosts), Some(recorded.began));
     for (address, from, to) in recorded.removed {
         let name = address.to_string();
         data.services.iter_mut().filter(|it| it.name == name).for_each(|it| it.removed.push((from, to)));
     }
     data.stretches = stretches::worst(&data.services, data.end, TOGETHER);
+    data.close_up = CloseUp::of_recorded(recorded.messages, &recorded.states, &Interest::of(&data, None));
     fill(heading, &data, out)
 }

@@ -17,16 +17,22 @@ function addHeading() {
   const told = element('failure');
   told.hidden = false;
   const row = (name, what) => what && told.append(make('dt', {}, name), make('dd', {}, what));
-  row('What failed', withHostNames(failure.what));
-  row('When', make('a', { href: linkAround(failure.at, failure.at) }, moment(failure.at, 6)));
+  row('What failed', withHostNames(withIdsExplained(failure.what)));
+  const around = spanTarget(failure.at, failure.at);
+  row('When', timeLink(around, hasMessages ? 'arrows' : 'timeline', moment(failure.at, 6)));
+  const read = histories[0].messages.filter(message => message.read === failure.at);
+  if (read.length === 1) {
+    const [followed] = read;
+    row('Just received', timeLink({ ...around, at: null, followed }, 'arrows', `${route(followed)} ${followed.text}`));
+  }
   if (run.certain && run.certain[1] < failure.at) {
     const [avoidable, certain] = run.certain;
     const before = avoidable === null ? '' : ` At ${moment(avoidable, 2)} it could still be avoided.`;
-    row('Hard to avoid from', make('span', {}, make('a', { href: link(...run.focus) }, moment(certain, 2)),
+    row('Hard to avoid from', make('span', {}, timeLink(spanTarget(certain, certain), 'arrows', moment(certain, 2)),
       `: all 24 reruns from there fail, with all faults healed and other delays. The harm itself may come later.${before}`));
     marks.append(make('div', { class: 'certain', 'data-at': certain }, make('span', {}, 'all reruns fail from here')));
   }
-  const lines = all => all.length && make('pre', {}, all.map(line => withHostNames(line.trim())).join('\n'));
+  const lines = all => all.length && make('pre', {}, all.map(line => withHostNames(withIdsExplained(line.trim()))).join('\n'));
   row('Active faults', lines(failure.faults));
   row('Last events', failure.events.length && make('details', {}, make('summary', {}, 'of each host'), lines(failure.events)));
   row('Passes', run.passing?.title);
@@ -56,8 +62,8 @@ function addLegend() {
 }
 
 function addCluster() {
-  // A rehearsal's page has no messages, and its cluster's settings are in the operator's own file.
-  element('cluster').hidden = element('arrows').hidden = !!rehearsal;
+  // A rehearsed cluster's settings are in the operator's own file.
+  element('cluster').hidden = !!rehearsal;
   const list = element('cluster').lastElementChild;
   if (recorded) element('cluster').firstElementChild.textContent = 'Recordings';
   const rows = recorded ? run.settings : [['protocol', run.protocol], ['seed', run.seed], ['planted bug', run.plant], ...run.settings];
@@ -103,20 +109,15 @@ addArrows();
 addLegend();
 addCluster();
 addFilter();
+addTable();
 systemTheme();
 whenShown(tellSpan);
 whenShown(paintOverview);
 whenShown(paintLanes);
-let told = 0;
-whenShown(() => {
-  clearTimeout(told);
-  told = setTimeout(() => {
-    settle();
-    tellView();
-    showMessages();
-  }, 150);
-});
-new ResizeObserver(measure).observe(overview);
+whenPlaceChanges(tellSpan);
+whenPlaceChanges(tellView);
+whenPlaceChanges(settle);
+whenWidthChanges(element('timeline'), measure);
 addEventListener('scroll', repaint, { passive: true });
 // Paper is white, and has no part out of sight.
 let before = '';
@@ -128,8 +129,4 @@ addEventListener('beforeprint', () => {
 });
 addEventListener('afterprint', () => chooseTheme(before));
 measure();
-showAddressed();
-settle();
-tellSpan();
-tellView();
-showMessages();
+readLocation();

@@ -10,7 +10,7 @@ function showState(of, host, time) {
   const before = new Set(own[place - 1]?.[2] ?? lines);
   const which = of === run ? '' : ', in the run that passes';
   element('state-heading').textContent = `${hostName(host)} at ${moment(at, 3)}${which}`;
-  const shown = lines.map(line => make(before.has(line) ? 'span' : 'mark', {}, `${words[line]}\n`));
+  const shown = lines.map(line => make(before.has(line) ? 'span' : 'mark', {}, `${withIdsExplained(words[line])}\n`));
   element('state').lastElementChild.replaceChildren(...own.length ? shown : ['No state of this host is in the file.']);
   for (const [id, other] of [['state-earlier', own[place - 1]], ['state-later', own[place + 1]]]) {
     Object.assign(element(id), { disabled: !other, onclick: () => showState(of, host, other[0]) });

@@ -1,10 +1,9 @@
-// Which time is shown: told by the page's address, so that it can be sent to others and gone back from.
+// Which time the timeline shows.
 
 const view = { from: 0, to: run.end };
 const SHORTEST = SECOND / 1000;
 const shown = [];
 let awaited = 0;
-let settled = 0;
 
 /** Calls `paint` whenever another time is to be seen. */
 const whenShown = paint => shown.push(paint);
@@ -18,36 +17,20 @@ function repaint() {
   }
 }
 
-const link = (from, to) => `#t=${+(from / SECOND).toFixed(6)}s..${+(to / SECOND).toFixed(6)}s`;
+const isInView = time => view.from <= time && time <= view.to;
 
-/** A link to a time with a little around it. */
-const linkAround = (from, to) => {
-  const margin = Math.max((to - from) * 0.25, 2 * SECOND);
-  return link(Math.max(0, Math.floor(from - margin)), Math.min(run.end, Math.ceil(to + margin)));
-};
-
-function show(from, to, addressed = false) {
-  const span = Math.min(Math.max(to - from, SHORTEST), run.end);
-  view.from = Math.min(Math.max(from, 0), run.end - span);
+/** Shows a time, as far as the run has it. */
+function setView(from, to) {
+  const span = Math.min(Math.max(Math.round(to - from), SHORTEST), run.end);
+  view.from = Math.min(Math.max(Math.round(from), 0), run.end - span);
   view.to = view.from + span;
   repaint();
-  clearTimeout(settled);
-  if (addressed) return;
-  // One step back for each movement, not for each of its frames.
-  settled = setTimeout(() => {
-    const here = link(view.from, view.to);
-    if (location.hash !== here) location.hash = here;
-  }, 300);
 }
 
-/** Shows what the page's address asks for, else what matters most. */
-function showAddressed() {
-  const asked = /^#t=([\d.]+)s(?:\.\.([\d.]+)s)?$/.exec(decodeURIComponent(location.hash));
-  if (!asked) return show(...run.focus, true);
-  const from = asked[1] * SECOND;
-  const to = asked[2] * SECOND;
-  if (to > from) show(from, to, true);
-  else show(from - 5 * SECOND, from + 5 * SECOND, true);
+/** Moves the timeline for the reader. The messages and the URL follow. */
+function show(from, to) {
+  setView(from, to);
+  viewMoved();
 }
 
 /** Zooms by a factor; what is at `share` of the width stays there. */
@@ -64,12 +47,11 @@ function pan(share) {
 }
 
 const actions = {
-  worst: () => show(...run.focus),
+  worst: () => {
+    Object.assign(place, NO_MOMENT);
+    show(...run.focus);
+  },
   all: () => show(0, run.end),
   in: () => zoom(1 / 2),
   out: () => zoom(2),
 };
-
-addEventListener('hashchange', () => {
-  if (location.hash !== link(view.from, view.to)) showAddressed();
-});

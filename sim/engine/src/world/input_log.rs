@@ -8,8 +8,9 @@ use standin_base::machine::{Datagram, Effect, Input, LinkId, Machine};
 
 use super::World;
 use super::ids::HostId;
-use super::input_text::{self, Payload};
-use super::messages::{Messages, Route};
+use super::input_text::{self, Envelope, Payload};
+use super::kept_messages::KeptMessages;
+use super::messages::{Messages, Outgoing, Route};
 use super::time::Moment;
 
 /// One input of a daemon, or one effect that it asked for.
@@ -73,12 +74,10 @@ impl<M: Machine> World<M> {
         self.log_from = at;
     }
 
-    /// Writes down the messages of a span of time, and no inputs or effects.
-    pub(crate) fn log_messages(&mut self, (from, until): (Moment, Moment)) -> Rc<RefCell<Messages>> {
-        self.log_from = from;
-        let messages = self.messages.insert(Rc::default());
-        messages.borrow_mut().until = until;
-        messages.clone()
+    /// Writes down the messages of the whole run, and no inputs or effects.
+    pub(crate) fn log_messages(&mut self, kept: KeptMessages) -> Rc<RefCell<Messages>> {
+        self.log_from = Moment::START;
+        self.messages.insert(Rc::new(RefCell::new(Messages::new(kept)))).clone()
     }
 
     /// What was written down since the last call, in order.
@@ -89,8 +88,12 @@ impl<M: Machine> World<M> {
     #[cold]
     pub(super) fn log_bytes(&mut self, host: HostId, link: LinkId, bytes: &[u8]) {
         if let Some(messages) = &self.messages {
-            let route = self.link_route(host, link).map(|(here, far, stream)| (far, here, stream));
-            return messages.borrow_mut().ended(route, bytes, Ok(self.now));
+            let mut messages = messages.borrow_mut();
+            messages.begin_turn();
+            if let Some(outward) = self.link_route(host, link) {
+                messages.read(self.now, Route { from: outward.to, to: host, ..outward }, bytes);
+            }
+            return;
         }
         let text = format!("{}: {}", self.far_end(host, link), self.translator.describe_bytes(bytes));
         self.write_down(host, "input", text);
@@ -100,16 +103,19 @@ impl<M: Machine> World<M> {
     pub(super) fn log_input(&mut self, host: HostId, input: &Input<'_, M>) {
         if let Some(messages) = &self.messages {
             let mut messages = messages.borrow_mut();
-            messages.handled = None;
-            if let Input::Fact(fact) = input {
+            messages.begin_turn();
+            if let Input::Job(job, _) = input {
+                messages.job_ended(self.now, host, *job);
+            } else if let Input::Fact(fact) = input {
                 // It may be a frame, which does not name its sender.
                 let key = format!("{fact:?}");
                 for from in self.members() {
-                    if messages.handled.is_none() {
-                        messages.ended(Some((from, host, None)), key.as_bytes(), Ok(self.now));
+                    if messages.read(self.now, Route { from, to: host, stream: None }, key.as_bytes()) {
+                        break;
                     }
                 }
             }
+            return;
         }
         let mut text = input_text::input(input, &|it| self.translator.describe_payload(it), &|link| {
             self.far_end(host, link)
@@ -126,8 +132,16 @@ impl<M: Machine> World<M> {
     pub(super) fn log_datagram(&mut self, host: HostId, datagram: &Datagram, lost: Option<&'static str>) {
         let (far, name) = self.host_at(datagram.peer);
         if let Some(messages) = &self.messages {
-            let route = far.map(|far| (far, host, None));
-            return messages.borrow_mut().ended(route, &datagram.bytes, lost.map_or(Ok(self.now), Err));
+            let mut messages = messages.borrow_mut();
+            messages.begin_turn();
+            let Some(from) = far else { return };
+            let route = Route { from, to: host, stream: None };
+            if let Some(why) = lost {
+                messages.lost(route, &datagram.bytes, why);
+            } else {
+                messages.read(self.now, route, &datagram.bytes);
+            }
+            return;
         }
         let text = lost.map_or_else(|| self.translator.describe_bytes(&datagram.bytes), str::to_owned);
         self.write_down(host, lost.map_or("input", |_| "lost"), format!("datagram of {name}: {text}"));
@@ -142,21 +156,32 @@ impl<M: Machine> World<M> {
         remark: &str,
         lost: Option<&'static str>,
     ) {
-        let ((far, name), text) = (self.host_at(to), self.translator.describe_bytes(bytes) + remark);
+        let (far, name) = self.host_at(to);
+        let text = self.translator.describe_bytes(bytes) + remark;
+        if let Some(messages) = &self.messages {
+            let Some(far) = far else { return };
+            let route = Route { from: host, to: far, stream: None };
+            let envelope = self.translator.envelope(bytes);
+            return messages.borrow_mut().sent(self.now, Outgoing { route, bytes, text, envelope, lost });
+        }
         self.write_down(host, "effect", format!("send datagram to {name}: {text}"));
         if let Some(why) = lost {
             self.write_down(host, "lost", format!("datagram to {name}: {why}"));
-        }
-        if let Some((messages, far)) = self.messages.as_ref().zip(far) {
-            messages.borrow_mut().sent(self.now, (host, far, None), bytes, text, lost);
         }
     }
 
     #[cold]
     pub(super) fn log_frame(&self, from: HostId, to: HostId, fact: &M::Fact, lost: Option<&'static str>) {
         if let Some(messages) = &self.messages {
-            let (key, text) = (format!("{fact:?}"), self.translator.describe_payload(Payload::Fact(fact)));
-            messages.borrow_mut().sent(self.now, (from, to, None), key.as_bytes(), text, lost);
+            let key = format!("{fact:?}");
+            let outgoing = Outgoing {
+                route: Route { from, to, stream: None },
+                bytes: key.as_bytes(),
+                text: self.translator.describe_payload(Payload::Fact(fact)),
+                envelope: Envelope::default(),
+                lost,
+            };
+            messages.borrow_mut().sent(self.now, outgoing);
         }
     }
 
@@ -174,10 +199,18 @@ impl<M: Machine> World<M> {
         if matches!(effect, Effect::Notice(_)) {
             return;
         }
-        if let Effect::Send { link, bytes } = effect
-            && let Some((messages, route)) = self.messages.as_ref().zip(self.link_route(host, *link))
-        {
-            messages.borrow_mut().sent(self.now, route, bytes, self.translator.describe_bytes(bytes), None);
+        if let Some(messages) = &self.messages {
+            let mut messages = messages.borrow_mut();
+            if let Effect::Start { job, .. } = effect {
+                messages.job_started(self.now, host, *job);
+            } else if let Effect::Send { link, bytes } = effect
+                && let Some(route) = self.link_route(host, *link)
+            {
+                let text = self.translator.describe_bytes(bytes);
+                let envelope = self.translator.envelope(bytes);
+                messages.sent(self.now, Outgoing { route, bytes, text, envelope, lost: None });
+            }
+            return;
         }
         let text = input_text::effect(effect, &|it| self.translator.describe_payload(it), &|link| {
             self.far_end(host, link)
@@ -186,12 +219,6 @@ impl<M: Machine> World<M> {
     }
 
     fn write_down(&mut self, host: HostId, kind: &'static str, mut text: String) {
-        if let Some(messages) = &self.messages {
-            if messages.borrow().are_complete(self.now) {
-                self.log_from = Moment::NEVER;
-            }
-            return;
-        }
         text = with_texts(&text);
         let length = text.chars().count();
         if length > TEXT_MAX {
@@ -204,12 +231,13 @@ impl<M: Machine> World<M> {
     /// `n2, link 7`: the host at the other end of a daemon's link.
     fn far_end(&self, host: HostId, link: LinkId) -> String {
         self.link_route(host, link)
-            .map_or_else(|| format!("link {}", link.0), |(_, far, _)| format!("{far}, link {}", link.0))
+            .map_or_else(|| format!("link {}", link.0), |route| format!("{}, link {}", route.to, link.0))
     }
 
     fn link_route(&self, host: HostId, link: LinkId) -> Option<Route> {
         let end = self.host(host).process.as_ref()?.links.get(&link)?;
-        Some((host, self.conns.find(end.conn)?.host(end.side.other()), Some(end.conn)))
+        let to = self.conns.find(end.conn)?.host(end.side.other());
+        Some(Route { from: host, to, stream: Some(end.conn) })
     }
 }
 

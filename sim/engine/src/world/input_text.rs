@@ -14,6 +14,22 @@ pub enum Payload<'a, M: Machine> {
     Order(&'a M::Order),
 }
 
+/// What a page needs to know of a message beyond its words.
+#[derive(Clone, Debug, Default)]
+pub struct Envelope {
+    /// What texts call its sender, if that is not the host's name.
+    pub sender_id: Option<String>,
+    /// Its part in an exchange whose reply may come long after the request.
+    pub exchange: Option<Exchange>,
+}
+
+/// A reply answers the request that has the same key, and came from the reply's receiver.
+#[derive(Clone, Copy, Debug)]
+pub enum Exchange {
+    Request(u64),
+    Reply(u64),
+}
+
 /// The words for a payload.
 pub type Describe<'a, M> = &'a dyn Fn(Payload<'_, M>) -> String;
 

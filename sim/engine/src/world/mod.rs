@@ -26,6 +26,7 @@ pub mod input_log;
 #[doc(hidden, alias = "internal")]
 pub mod input_text;
 mod jobs;
+pub(crate) mod kept_messages;
 pub mod kernel;
 mod lifetimes;
 mod link_map;
@@ -59,7 +60,7 @@ use standin_base::time::Duration;
 use self::endpoint::{ConnId, EndRef, Side};
 use self::host::{Host, QueuedInput};
 use self::ids::{HostId, Net};
-use self::input_text::Payload;
+use self::input_text::{Envelope, Payload};
 use self::network::Network;
 use self::schedule::Schedule;
 use self::scripted_connection::ScriptedConnection;
@@ -105,6 +106,11 @@ pub trait Translator<M: Machine>: Debug {
             Payload::Order(order) => format!("{order:?}"),
         }
     }
+    /// What a page needs to know of a message beyond its words.
+    #[doc(hidden, alias = "internal")]
+    fn envelope(&self, bytes: &[u8]) -> Envelope {
+        Envelope::default()
+    }
 }
 
 /// A [`Translator`] for a machine whose jobs, answers and facts are the host's own: it only starts them.
@@ -122,6 +128,11 @@ pub trait Boot<M: Machine>: Debug {
     #[doc(hidden, alias = "internal")]
     fn describe_order(&self, order: &M::Order) -> String {
         format!("{order:?}")
+    }
+    /// See [`Translator::envelope`].
+    #[doc(hidden, alias = "internal")]
+    fn envelope(&self, bytes: &[u8]) -> Envelope {
+        Envelope::default()
     }
     /// See [`Translator::script`].
     fn script(&self, host: &scripts::ScriptView<'_>, run: &scripts::ScriptRun<'_>) -> scripts::ScriptOutcome {
@@ -150,6 +161,9 @@ impl<M: Machine<Job = Job, Done = Done, Fact = Fact>, B: Boot<M>> Translator<M> 
     }
     fn describe_bytes(&self, bytes: &[u8]) -> String {
         Boot::describe_bytes(self, bytes)
+    }
+    fn envelope(&self, bytes: &[u8]) -> Envelope {
+        Boot::envelope(self, bytes)
     }
     fn describe_payload(&self, payload: Payload<'_, M>) -> String {
         match payload {
