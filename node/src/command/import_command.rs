@@ -71,11 +71,19 @@ fn verdict(notes: &[Note], to_do: usize, hosts: usize) -> String {
         0 if has(Kind::Minor) => {
             "There is nothing to do before you switch over, but read the differences above".to_owned()
         }
+        // Some errors make keepalived exit or serve twice, and a later keepalived may know a keyword that this import does not.
+        0 if has(Kind::Mistake) => {
+            "There is nothing to do before you switch over, but review the errors in the original".to_owned()
+        }
         0 => "The new file behaves the same as keepalived".to_owned(),
         1 => "There is 1 thing to do before you switch over".to_owned(),
         _ => format!("There are {to_do} things to do before you switch over"),
     };
-    let mistakes = if has(Kind::Mistake) { "; also review the errors in the original" } else { "" };
+    let mistakes = if has(Kind::Mistake) && (to_do > 0 || has(Kind::Minor)) {
+        "; also review the errors in the original"
+    } else {
+        ""
+    };
     let majority = if hosts > 2 {
         format!(" Standin serves only while {} of the {hosts} hosts are up.", hosts / 2 + 1)
     } else {

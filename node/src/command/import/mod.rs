@@ -91,7 +91,7 @@ pub(crate) fn convert(paths: &[PathBuf], nodes: &[IpAddr], options: Options) -> 
     } else {
         let mut hosts = Vec::new();
         for path in paths {
-            hosts.extend(keepalived::host::hosts(&file_of(path)?, &mut notes)?);
+            hosts.extend(keepalived::no_instance::hosts_with_instances(&file_of(path)?, &mut notes)?);
         }
         cluster::cluster(&mut hosts, nodes, options, &mut notes)?
     };

@@ -2,8 +2,6 @@
 
 use std::net::IpAddr;
 
-use standin_base::manual;
-
 use super::keepalived::host::{Host, Instance};
 use super::notes::{Kind, Notes};
 
@@ -33,12 +31,6 @@ pub(super) fn nodes(
                 all.push(address);
             }
         }
-    }
-    if hosts.iter().all(|host| host.is_empty() || all.len() < 2 && host.instances.is_empty()) {
-        return Err(manual::installed(
-            "there is nothing to import (expected a `vrrp_instance`); Pacemaker is migrated by hand: see \
-             docs/guides/pacemaker.md",
-        ));
     }
     if all.len() < 2 {
         return Err(unknown(hosts.len(), named, first.is_some()));

@@ -169,6 +169,16 @@ impl Notes {
         all.map(|((_, text), places)| (self.options.get(text).copied(), places, text.as_str()))
     }
 
+    /// The first error or thing to do in the file of this number or a later one, with its place.
+    pub(super) fn first_problem_from(&self, file: usize) -> Option<String> {
+        let problems = self.found.iter().filter(|((kind, _), _)| kind.is_task() || *kind == Kind::Mistake);
+        let placed = problems.filter_map(|((_, text), places)| {
+            let place = places.range(Place { file, line: 1 }..Place::END).next()?;
+            Some((*place, text))
+        });
+        placed.min().map(|(place, text)| format!("{}: {text}", self.shown(place)))
+    }
+
     /// The files that were read.
     pub(super) fn files(&self) -> &[String] {
         &self.files

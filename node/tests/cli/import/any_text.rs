@@ -116,7 +116,7 @@ vrrp_sync_group G { + group { A } + sync_group_tracking_weight + notify /bin/tru
 vrrp_instance A { + interface eth0 + virtual_router_id 1 + priority PRIORITY + authentication { + auth_pass x + } +
 virtual_ipaddress { 192.0.2.10/24 } + track_script { web } + track_process { db } + track_file { f } + notify_master /bin/true + } +";
 
-/// The new file without its first line, which names the inputs, and the number of things to do.
+/// The new file without its first line, which names the inputs, and the number of errors and things to do.
 fn with_insertion(at: usize, inserted: &str) -> (String, usize) {
     let directory = tempfile::tempdir().unwrap();
     let mut parts: Vec<_> = KNOWN.split('+').collect();
@@ -127,11 +127,11 @@ fn with_insertion(at: usize, inserted: &str) -> (String, usize) {
         file
     });
     let imported = import(&files, &["10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()]).unwrap();
-    let to_do = imported
+    let problems = imported
         .notes
         .iter()
-        .filter(|note| matches!(note.kind, Kind::Missing | Kind::Different | Kind::Error));
-    (imported.toml.split_once('\n').unwrap().1.into(), to_do.count())
+        .filter(|note| matches!(note.kind, Kind::Mistake | Kind::Missing | Kind::Different | Kind::Error));
+    (imported.toml.split_once('\n').unwrap().1.into(), problems.count())
 }
 
 proptest! {
@@ -141,8 +141,8 @@ proptest! {
         at in 0..KNOWN.matches('+').count(),
         unknown in r"(notify_|track_|vrrp_)?new_[a-z]{1,8}( [a-z0-9]{1,4}){0,2}(\n?\{( priority 7\n| inner \{ weight 1 \}| x\n){0,3}\})?",
     ) {
-        let (toml, to_do) = with_insertion(at, "");
-        prop_assert_eq!(to_do, 0);
+        let (toml, problems) = with_insertion(at, "");
+        prop_assert_eq!(problems, 0);
         prop_assert_eq!(with_insertion(at, &unknown), (toml, 1));
     }
 }

@@ -4,3 +4,5 @@ mod any_text;
 mod command;
 mod configurations;
 mod statements;
+mod stopping_scripts;
+mod things_to_do;

@@ -385,15 +385,11 @@ fn what_would_be_lost_or_fail_is_a_thing_to_do() {
         });
         lines.map(str::to_owned).collect::<Vec<_>>()
     };
-    let script = "vrrp_script s { script \"true\" }";
     for (top, lines) in [
         ("", "no_accept off"),
         ("", "use_vmac vrrp5\nvirtual_routes { 10.9.0.0/16 via 10.0.0.254 dev vrrp5 }"),
         ("", "use_vmac\nnotify_master \"/bin/echo vrrp.1\""),
         ("", "notify_master_rx_lower_pri /bin/true"),
-        ("", "unicast_peer { 10.0.0.2 newer 3 }"),
-        (script, "track_script { s newer 3 }"),
-        (script, "track_script { s weight -60 newer }"),
         ("vrrp_script s { script \"/no/such/program\" }", "track_script { s }"),
     ] {
         assert_eq!(tasks(top, lines).len(), 1, "{lines}: {:?}", tasks(top, lines));

@@ -77,10 +77,10 @@ pub(super) fn address(line: &Statement, interface: &str, notes: &mut Notes) -> O
                 let is_number = word.starts_with(|first: char| first.is_ascii_digit());
                 let several = if is_number { " (one address a line)" } else { "" };
                 let what = format!(
-                    "{} is not an address option that the import knows{several}: correct it, or delete it. keepalived 2.2.7 ignores it",
+                    "{} is not an address option that the import knows{several}: keepalived 2.2.7 ignores it",
                     quoted(word)
                 );
-                notes.add(Kind::Missing, line.place, what);
+                notes.mistake(line.place, what);
             }
         }
     }

@@ -1,5 +1,4 @@
-//! Lines and braces → blocks. An unknown keyword costs only itself and its own block, and is a thing to do: a later keepalived
-//! may know it.
+//! Lines and braces → blocks. An unknown keyword costs only itself and its own block.
 
 use std::iter::Peekable;
 use std::vec::IntoIter;
@@ -7,7 +6,7 @@ use std::vec::IntoIter;
 use standin_core::text::nearest;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
-use super::keywords::{Meaning, Section};
+use super::keywords::{Meaning, NEWEST, Section};
 use super::source::Token;
 use super::virtual_mac;
 
@@ -192,21 +191,20 @@ impl Parser<'_> {
         let costs_later_lines = opens && !name.is_empty();
         if Section::any_has(keyword) && !costs_later_lines {
             self.mistake(place, format!("{} does not belong here: keepalived ignores it", quoted(keyword)));
-        } else {
-            let (omitted, there) = match (opens, costs_later_lines) {
-                (false, _) => ("it is omitted", "ignores it too"),
-                (true, false) => ("it is omitted with its block", "ignores them too"),
-                (true, true) => (
-                    "it is omitted with its block",
-                    "also skips the lines after that, which the import has read",
-                ),
-            };
+        } else if costs_later_lines {
             let what = format!(
-                "{} is not a keyword{within} that the import knows{meant}: {omitted}. Correct it, or see what your keepalived does \
-                 with it; 2.2.7 {there}",
+                "{} is not a keyword{within} that the import knows{meant}: it is omitted with its block. Correct it, or see \
+                 what your keepalived does with it; 2.2.7 also skips the lines after that, which the import has read",
                 quoted(keyword)
             );
             self.notes.add(Kind::Missing, place, what);
+        } else {
+            let ignored = if opens { "it and its block" } else { "it" };
+            let what = format!(
+                "{} is not a keyword{within}{meant}: keepalived up to {NEWEST} ignores {ignored}, and so does the import",
+                quoted(keyword)
+            );
+            self.notes.mistake(place, what);
         }
         if opens {
             self.skip();

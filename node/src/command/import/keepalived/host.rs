@@ -299,7 +299,7 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
                         options.find(|word| !["min_ttl", "max_ttl"].contains(&word.as_str()))
                     {
                         let what = "is not an option of a peer that the import knows (one address a line)";
-                        notes.add(Kind::Missing, peer.place, format!("{} {what}", quoted(option)));
+                        notes.mistake(peer.place, format!("{} {what}", quoted(option)));
                     }
                 }
             }

@@ -1,7 +1,10 @@
-//! Every keyword of keepalived 2.2.7 but those of its load balancer, and some later ones: what it opens, or what to do without it.
+//! Every keyword of keepalived up to [`NEWEST`] but those of its load balancer: what it opens, or what to do without it.
 
 use super::super::notes::Kind;
 use super::remainder::STATIC;
+
+/// The last release of keepalived whose keywords are listed here.
+pub(super) const NEWEST: &str = "2.4.3";
 
 /// Which braces a line stands in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,6 +179,16 @@ const GLOBALS: &[Row] = &[
     (
         &[
             "snmp_socket",
+            "snmp_vs_stats_update_interval",
+            "snmp_rs_stats_update_interval",
+            "dbus_service_name",
+            "dbus_no_interface_name",
+        ],
+        needless("settings of SNMP and D-Bus, which other keywords enable"),
+    ),
+    (
+        &[
+            "enable_snmp_keepalived",
             "enable_snmp_vrrp",
             "enable_snmp_checker",
             "enable_snmp_rfc",
@@ -183,7 +196,6 @@ const GLOBALS: &[Row] = &[
             "enable_snmp_rfcv3",
             "enable_traps",
             "enable_dbus",
-            "dbus_service_name",
         ],
         SNMP,
     ),
@@ -208,6 +220,7 @@ const GLOBALS: &[Row] = &[
             "vrrp_garp_master_refresh_repeat",
             "vrrp_min_garp",
             "vrrp_garp_extra_if",
+            "vrrp_vmac_garp_intvl",
         ],
         needless(ANNOUNCED),
     ),
@@ -224,6 +237,7 @@ const GLOBALS: &[Row] = &[
             "vrrp_check_unicast_src",
             "vrrp_skip_check_adv_addr",
             "log_unknown_vrids",
+            "vrrp_owner_ignore_adverts",
             "vmac_prefix",
             "vmac_addr_prefix",
         ],
@@ -246,6 +260,7 @@ const GLOBALS: &[Row] = &[
             "lvs_timeouts",
             "lvs_flush",
             "lvs_flush_on_stop",
+            "lvs_flush_onstop",
             "lvs_notify_fifo",
             "lvs_notify_fifo_script",
             "checker_log_all_failures",
@@ -305,6 +320,21 @@ const GLOBALS: &[Row] = &[
             "reload_repeat",
             "reload_file",
             "data_use_instance",
+            "lvs_process_name",
+            "vrrp_rlimit_rtime",
+            "checker_rlimit_rtime",
+            "bfd_rlimit_rtime",
+            "use_symlink_paths",
+            "set_supplementary_groups",
+            "json_version",
+            "state_file_location",
+            "stats_file_location",
+            "json_file_location",
+            "state_dump_file",
+            "stats_dump_file",
+            "json_dump_file",
+            "iproute_usr_dir",
+            "iproute_etc_dir",
         ],
         PROCESSES,
     ),
@@ -402,6 +432,7 @@ const INSTANCE: &[Row] = &[
             "garp_master_refresh",
             "garp_master_refresh_repeat",
             "garp_extra_if",
+            "vmac_garp_intvl",
         ],
         needless(ANNOUNCED),
     ),
@@ -425,6 +456,10 @@ const INSTANCE: &[Row] = &[
             "kernel_rx_buf_size",
             "linkbeat_use_polling",
             "promote_secondaries",
+            "no_virtual_ipaddress",
+            "owner_ignore_adverts",
+            "timer_expired_backup",
+            "thread_timer_expired",
         ],
         VRRP,
     ),

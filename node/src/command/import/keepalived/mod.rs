@@ -3,7 +3,7 @@
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `escapes`, `keywords` (what there is, and what
 //! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `addresses`, `trackers` (what can be
 //! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`. Once the nodes are known: `real_servers`,
-//! `mail`, `script_notes`, `script_reader`, and `remainder` (what keepalived goes on doing).
+//! `mail`, `script_notes`, `script_reader` with `script_calls` and `script_variables`, and `remainder` (what keepalived goes on doing).
 
 pub(super) mod addresses;
 mod blocks;
@@ -11,16 +11,20 @@ mod escapes;
 pub(super) mod host;
 pub(super) mod keywords;
 pub(super) mod mail;
+pub(super) mod no_instance;
 pub(super) mod notify;
 pub(super) mod real_servers;
 pub(super) mod remainder;
 mod repeats;
+mod script_calls;
 pub(super) mod script_notes;
 mod script_reader;
+mod script_variables;
 mod scripts;
 mod source;
 mod source_routes;
 mod trackers;
 pub(super) mod tracking;
+mod typographic_quotes;
 mod values;
 mod virtual_mac;

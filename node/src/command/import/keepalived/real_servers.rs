@@ -21,7 +21,9 @@ const KEYWORDS: &str = "delay_loop lb_algo lvs_sched lb_kind lvs_method nat_mask
     persistence_granularity persistence_engine virtualhost ha_suspend alpha omega quorum hysteresis quorum_down ops smtp_alert retry \
     nb_get_retry delay_before_retry warmup inhibit_on_failure connect_timeout real_server weight uthreshold lthreshold notify_down \
     TCP_CHECK HTTP_GET SSL_GET MISC_CHECK connect_ip connect_port bindto bind_port bind_if fwmark url path digest regex status_code \
-    http_protocol enable_sni fast_recovery misc_path misc_timeout misc_dynamic user";
+    http_protocol enable_sni fast_recovery misc_path misc_timeout misc_dynamic user tls_compliant snmp_name log_all_failures \
+    regex_no_match regex_options regex_stack regex_min_offset regex_max_offset hashed flag-1 flag-2 flag-3 sh-port sh-fallback mh-port \
+    mh-fallback";
 
 /// Makes all instances of a host require its checks of itself. `nodes` begin with those of the files. Returns
 /// what needs keepalived.
@@ -95,6 +97,10 @@ fn report_unknown(block: &Statement, notes: &mut Notes) {
     for line in &block.block {
         if KEYWORDS.split(' ').any(|known| known == line.keyword()) {
             report_unknown(line, notes);
+        } else if line.block.is_empty() {
+            let what =
+                format!("{} is not a keyword of `virtual_server`: it is ignored", quoted(line.keyword()));
+            notes.mistake(line.place, what);
         } else {
             let what = format!(
                 "{} is not a keyword of `virtual_server` that the import knows: correct it, or delete it",

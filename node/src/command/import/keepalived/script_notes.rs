@@ -1,22 +1,41 @@
 //! What follows from the contents of the scripts that the files name.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use standin_core::time::Duration;
 
-use super::super::notes::{Kind, Notes};
+use super::super::notes::{Kind, Notes, Place};
 use super::super::probe::Probe;
 use super::blocks::Statement;
 use super::host::Host;
 use super::remainder::Need;
 use super::script_reader::{self, Findings};
+use crate::config::words::joined;
 
 const HOOKS: [&str; 6] =
     ["notify", "notify_master", "notify_backup", "notify_fault", "notify_stop", "startup_script"];
 
+/// A note names so many files.
+const NAMED_MAX: usize = 10;
+
+/// Files that one note is about, with the lines that lead to them.
+#[derive(Default)]
+struct Files {
+    names: BTreeSet<String>,
+    places: BTreeSet<Place>,
+}
+
+/// What could not be read, of all scripts. One action settles each group, so each gets one note.
+#[derive(Default)]
+struct Unread {
+    by_cause: BTreeMap<String, Files>,
+    tools: Files,
+}
+
 /// Reads each script as this machine has it. Returns those that need keepalived.
 pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Need> {
     let (mut read, mut needs) = (BTreeMap::new(), Vec::new());
+    let mut unread = Unread::default();
     for Host { blocks, instances, .. } in hosts {
         for block in &*blocks {
             let hooks = block.block.iter().filter(|line| HOOKS.contains(&line.keyword()));
@@ -44,6 +63,9 @@ pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Nee
                 if !is_check || timeout.is_some() {
                     needs.extend(need(line, found));
                     report(line, found, timeout, notes);
+                    if !notes.has_missing_program(line.place) {
+                        unread.add(line.place, found);
+                    }
                 } else if let Some(place) = &found.controls {
                     let what = format!(
                         "{place} controls keepalived, but keepalived 2.2.7 does not run it, nor does Standin"
@@ -53,7 +75,55 @@ pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Nee
             }
         }
     }
+    unread.report(notes);
     needs
+}
+
+impl Unread {
+    fn add(&mut self, place: Place, found: &Findings) {
+        for (name, cause) in &found.unread {
+            self.by_cause.entry(cause.clone()).or_default().add(name, place);
+        }
+        for name in &found.absent_tools {
+            self.tools.add(name, place);
+        }
+    }
+
+    fn report(&self, notes: &mut Notes) {
+        for (cause, files) in &self.by_cause {
+            let what = format!(
+                "{} cannot be read: {cause}. Make sure that no such script stops keepalived, or import on a host that has \
+                 the scripts",
+                files.named()
+            );
+            for place in &files.places {
+                notes.add(Kind::Different, *place, &what);
+            }
+        }
+
+        let what = format!(
+            "this machine lacks {}, which the import takes for installed software that does not stop keepalived",
+            self.tools.named()
+        );
+        for place in &self.tools.places {
+            notes.add(Kind::Minor, *place, &what);
+        }
+    }
+}
+
+impl Files {
+    fn add(&mut self, name: &str, place: Place) {
+        self.names.insert(name.to_owned());
+        self.places.insert(place);
+    }
+
+    fn named(&self) -> String {
+        let named = joined(self.names.iter().take(NAMED_MAX), ", ");
+        match self.names.len().saturating_sub(NAMED_MAX) {
+            0 => named,
+            more => format!("{named} and {more} more"),
+        }
+    }
 }
 
 /// Why a line's script needs keepalived, if it does.
@@ -73,10 +143,10 @@ pub(super) fn need(line: &Statement, found: &Findings) -> Option<Need> {
 
 /// Reports the other findings about a line's script. Only a check has a `timeout`.
 fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: &mut Notes) {
-    let is_reported = notes.has_missing_program(line.place);
-    for (file, why) in found.unread.iter().take(10).filter(|_| !is_reported) {
+    if let (Some(place), None) = (&found.stops_unknown, &found.controls) {
         let what = format!(
-            "{file} cannot be read: {why}. Make sure that it does not stop keepalived, or import on a host that has it"
+            "{place} controls a service or process whose name is known only at run time. If that can be keepalived, write \
+             its name there, and import again"
         );
         notes.add(Kind::Different, line.place, what);
     }

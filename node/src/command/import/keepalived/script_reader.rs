@@ -13,6 +13,8 @@ use nix::fcntl::OFlag;
 use standin_core::time::Duration;
 
 use super::super::probe::Effects;
+use super::script_calls::{PRINTERS, Role, assignment, base_name, is_in, is_name, roles, runs_commands};
+use super::script_variables::{OUTPUT, Variables};
 use super::scripts::{find_program, is_executable};
 use super::values::seconds;
 
@@ -20,20 +22,18 @@ use super::values::seconds;
 const BYTES_MAX: u64 = 1 << 20;
 const FILES_MAX: usize = 100;
 const DEPTH_MAX: usize = 32;
-/// Longer variables are not expanded.
-const VALUE_MAX: usize = 256;
+/// So many commands with a variable target are traced one by one.
+const TRACED_MAX: usize = 100;
 
 /// Words that are followed by a command.
 const PREFIXES: &str = "if then elif else while until do ! { export local readonly declare";
-/// Programs that run one of their arguments.
-const WRAPPERS: &str = "sudo doas su runuser env exec eval command nohup setsid nice ionice timeout time flock xargs \
-                        stdbuf busybox systemd-run";
-/// Without their versions.
-const INTERPRETERS: &str = "source sh bash dash ash ksh zsh python perl ruby php node lua expect";
-/// Programs whose arguments are only text.
-const PRINTERS: &str = "echo printf print logger log mail mailx sendmail mutt wall curl wget mysql psql";
+/// Programs that control or find a service or a process by its name.
+const MANAGERS: &str = "systemctl service rc-service invoke-rc.d initctl supervisorctl sv svc monit start-stop-daemon \
+                        killall pkill killproc pidof pgrep";
 const QUERIES: &str = "ps pgrep pidof pidofproc grep egrep awk systemctl service status";
-const VERBS: &str = "kill killall pkill killproc stop start restart reload disable mask down";
+const VERBS: &str = "kill killall pkill killproc stop start restart reload disable mask down freeze";
+/// A word with one of these is a command of its own.
+const SEPARATORS: [char; 5] = [' ', ';', '|', '&', '('];
 /// The distribution's programs call much that is optional or computed, which is not worth a note.
 const SYSTEM: [&str; 7] = ["/bin", "/sbin", "/usr/bin", "/usr/sbin", "/lib/lsb", "/etc/init.d", "/etc/rc.d"];
 
@@ -46,6 +46,10 @@ pub(super) struct Findings {
     pub(super) mentions: Option<String>,
     /// Each file that could not be read, with the cause.
     pub(super) unread: BTreeMap<String, String>,
+    /// The first place that stops something whose name is known only at run time.
+    pub(super) stops_unknown: Option<String>,
+    /// Programs that a script calls, which this machine lacks, and whose paths are those of installed software.
+    pub(super) absent_tools: BTreeSet<String>,
     /// The first place that signals `$PPID`.
     pub(super) signals_parent: Option<String>,
     pub(super) effects: Effects,
@@ -60,6 +64,7 @@ pub(super) struct Findings {
 pub(super) fn read(command: &str) -> Findings {
     let mut reader = Reader::default();
     reader.line(command, At { is_shell: true, ..At::default() });
+    reader.trace_targets();
     if reader.has_own_script || !reader.found.unread.is_empty() {
         reader.found.effects = reader.found.effects.max(Effects::Possible);
     }
@@ -70,23 +75,55 @@ fn has_script_suffix(word: &str) -> bool {
     word.rsplit_once('.').is_some_and(|(_, end)| is_in("sh bash py pl rb", end))
 }
 
-fn looks_like_a_program(word: &str) -> bool {
-    // It may be a quoted command with its arguments.
-    let word = word.split(' ').next().unwrap_or(word);
-    let path = Path::new(word);
-    word.contains('/') && path.is_file() && is_executable(path)
-        || has_script_suffix(word) && !word.contains(':')
+/// Whether a word names an executable file that is not the distribution's.
+fn is_own_program(word: &str) -> bool {
+    find_program(word).is_some_and(|path| is_executable(&path) && !is_system_file(&path))
+}
+
+fn is_system_file(path: &Path) -> bool {
+    SYSTEM.iter().any(|directory| path.starts_with(directory)) && path.extension().is_none()
+}
+
+/// Whether a path is like those of installed software, such as `/opt/mysql/bin/mysqladmin`, and unlike an operator's script.
+fn is_tool_path(word: &str) -> bool {
+    let directory = word.rsplit_once('/').map_or("", |(directory, _)| directory);
+    let is_operators = ["/usr/local/bin", "/usr/local/sbin", "/opt/bin", "/root", "/home", "~", "$HOME", "."]
+        .iter()
+        .any(|start| directory.starts_with(start));
+    is_in("bin sbin init.d", base_name(directory)) && !is_operators && !has_script_suffix(word)
 }
 
 #[derive(Default)]
 struct Reader {
     found: Findings,
-    variables: BTreeMap<String, String>,
+    variables: Variables,
+    targets: Vec<Target>,
+    passed: Passed,
     files: BTreeSet<PathBuf>,
     bytes: u64,
     has_own_script: bool,
     /// The script that the configuration names, while it is being read.
     outermost: PathBuf,
+}
+
+/// A command that controls or finds something whose name is not written in it.
+struct Target {
+    place: String,
+    /// Its words. None if the name comes from its input, or from a variable of another language than the shell's.
+    written: Option<String>,
+    has_verb: bool,
+    /// Its program is one of [`MANAGERS`], or an init script.
+    is_manager: bool,
+}
+
+/// How keepalived's name is given to any script or function, from where it can reach a [`Target`].
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Passed {
+    #[default]
+    Never,
+    /// In a message or a list.
+    AmongWords,
+    Alone,
 }
 
 /// Where the reader is.
@@ -102,6 +139,8 @@ struct At<'a> {
     has_verb: bool,
     /// It has one of [`QUERIES`].
     has_query: bool,
+    /// It has a command that runs its input, so what it prints is more than text.
+    runs_input: bool,
 }
 
 impl Reader {
@@ -115,23 +154,20 @@ impl Reader {
         let mut words = commands.iter().flatten().flat_map(|word| word.split(|c: char| !c.is_alphanumeric()));
         at.has_query |= words.clone().any(|word| is_in(QUERIES, word));
         at.has_verb |= words.any(|word| is_in(VERBS, word));
+        at.runs_input |= at.is_shell && commands.iter().skip(1).any(|words| runs_input(words));
         substitutions.iter().for_each(|inner| self.line(inner, at));
         commands.iter().for_each(|words| self.command(words, at));
     }
 
-    fn command(&mut self, mut written: &[String], at: At<'_>) {
-        while let [first, rest @ ..] = written {
-            match first.split_once('=').filter(|(name, _)| name.chars().all(is_name)) {
-                Some((name, value)) => drop(self.variables.insert(name.to_owned(), self.expanded(value))),
-                None if is_in(PREFIXES, first) => {}
-                None => break,
-            }
-            written = rest;
-        }
-        let expanded: Vec<String> = written.iter().map(|word| self.expanded(word)).collect();
+    fn command(&mut self, written: &[String], at: At<'_>) {
+        let written = self.assignments(written, at);
+        let expanded: Vec<String> = written.iter().map(|word| self.variables.expanded(word)).collect();
         let mut words: Vec<&str> = expanded.iter().flat_map(|word| word.split_whitespace()).collect();
         let Some(program) = words.first().copied().map(base_name) else { return };
         if is_in(PRINTERS, program) {
+            if at.runs_input {
+                self.line(&words[1..].join(" "), At { runs_input: false, ..at });
+            }
             return;
         }
         // The identifier for the journal is only text, but a command may follow it.
@@ -168,43 +204,141 @@ impl Reader {
             let sleep = seconds(time.trim_end_matches('s')).map(|time| (time, self.place(at)));
             self.found.sleep = self.found.sleep.take().max(sleep);
         }
-        // After a wrapper, any word may be the program.
-        let (is_wrapped, mut is_interpreted) = (is_in(WRAPPERS, program) || !at.is_shell, false);
-        let mut is_argument = false;
-        for (at_word, (written, word)) in written.iter().zip(&expanded).enumerate() {
-            let name = base_name(word).trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-            let is_installed = !word.contains(' ') && (!word.contains('/') || word.contains("bin/"));
-            if word.starts_with('-') || is_in("pipefail <", word) {
-                continue;
-            } else if word == "." || is_in(INTERPRETERS, name) && is_installed {
-                is_interpreted = true;
-                continue;
-            } else if is_argument && !is_interpreted && !looks_like_a_program(word) {
-                continue;
-            } else if Path::new(word).is_file() || !written.contains([' ', ';', '|', '&', '(']) {
-                let first = word.split(' ').next().filter(|_| !Path::new(word).is_file());
-                self.follow(first.unwrap_or(word).trim_matches(['[', ']']), is_interpreted, at);
-            } else {
-                self.line(written, at);
+        if !at.is_system {
+            self.note_target(written, &words, At { has_verb: has_verb && !only_asks, ..at });
+            if at.is_shell && program != "systemd-cat" {
+                self.note_passed(&expanded);
             }
-            if is_interpreted || !is_wrapped {
+        }
+        self.calls(written, at);
+    }
+
+    /// Reads what a command assigns. Returns its words from the program on.
+    fn assignments<'a>(&mut self, mut written: &'a [String], at: At<'_>) -> &'a [String] {
+        while let [first, rest @ ..] = written {
+            if let Some((name, value)) = assignment(first) {
+                self.variables.assign(name, value);
+                // Only the last value is expanded, but an earlier one may be run too.
+                let value = self.variables.expanded(value);
+                if value.contains('/') && !at.is_system && is_own_program(&value) {
+                    self.follow(&value, Role::Argument, at);
+                }
+            } else if !is_in(PREFIXES, first) && !first.starts_with('-') {
                 break;
             }
-            // A tool's arguments are mostly data, such as `/dev/null`, but `taskset` or `ssh` runs one. A user may have the name
-            // of a program.
-            let is_user =
-                at_word > 0 && is_in("-u -g --user - -l su runuser", base_name(&expanded[at_word - 1]));
-            let is_tool =
-                || find_program(word).is_some_and(|path| SYSTEM.iter().any(|it| path.starts_with(it)));
-            is_argument |= at.is_shell
-                && !is_user
-                && !is_in(WRAPPERS, base_name(word))
-                && (is_in(PRINTERS, base_name(word)) || is_tool());
+            written = rest;
+        }
+
+        match written {
+            [keyword, name, _, values @ ..] if keyword == "for" => {
+                self.variables.assign(name, &values.join(" "))
+            }
+            [keyword, names @ ..] if keyword == "read" => {
+                for name in names {
+                    self.variables.assign(name, OUTPUT);
+                }
+            }
+            _ => {}
+        }
+        written
+    }
+
+    /// Remembers a command whose target may turn out to be keepalived.
+    fn note_target(&mut self, written: &[String], words: &[&str], at: At<'_>) {
+        let is_manager = words.iter().any(|word| {
+            is_in(MANAGERS, base_name(word).trim_matches(['[', ']'])) || word.contains("init.d/")
+        });
+        let written = if at.is_shell && !words.contains(&"xargs") { Some(written.join(" ")) } else { None };
+        let is_open = match &written {
+            Some(text) => text.contains('$') && (at.has_verb || is_manager),
+            None => at.has_verb && (at.is_shell || is_manager),
+        };
+        if is_open {
+            self.targets.push(Target { place: self.place(at), written, has_verb: at.has_verb, is_manager });
+        }
+    }
+
+    fn note_passed(&mut self, expanded: &[String]) {
+        for word in expanded.iter().filter(|word| is_service_name(word)) {
+            let passed = if word.contains(' ') { Passed::AmongWords } else { Passed::Alone };
+            self.passed = self.passed.max(passed);
+        }
+    }
+
+    /// Decides on each [`Target`], now that all assignments and calls are known.
+    fn trace_targets(&mut self) {
+        let mut visited = BTreeSet::new();
+        for (count, target) in self.targets.iter().enumerate() {
+            // Beyond the limit no variable is followed twice, which keeps the time linear.
+            if count < TRACED_MAX {
+                visited.clear();
+            }
+            let origins = self.variables.origins(target.written.as_deref().unwrap_or("$@"), &mut visited);
+
+            let is_open = origins.has_argument || origins.has_unknown;
+            let is_keepalived = origins.values.iter().any(|value| is_service_name(value))
+                || (is_open && self.passed == Passed::Alone);
+            let is_uncertain = origins.has_unknown || (is_open && self.passed == Passed::AmongWords);
+            let finding = match (is_keepalived, target.has_verb) {
+                (true, true) => &mut self.found.controls,
+                (true, false) => &mut self.found.mentions,
+                (false, true) if is_uncertain && target.is_manager => &mut self.found.stops_unknown,
+                (false, _) => continue,
+            };
+            finding.get_or_insert_with(|| target.place.clone());
+        }
+    }
+
+    /// Reads the scripts and the quoted commands that a command runs.
+    fn calls(&mut self, written: &[String], at: At<'_>) {
+        let mut words = Vec::new();
+        for word in written {
+            let word = if at.is_shell { word } else { word.trim_matches(['[', ']']) };
+            let expanded = self.variables.expanded(word);
+            if Path::new(&expanded).is_file() {
+                words.push(expanded);
+            } else if word.contains(SEPARATORS) {
+                words.push(word.to_owned());
+            } else {
+                words.extend(expanded.split_whitespace().map(str::to_owned));
+            }
+        }
+
+        let mut runs_directory = false;
+        for (word, role) in words.iter().zip(roles(words.iter().map(String::as_str))) {
+            let is_command = word.contains(SEPARATORS) && !Path::new(word).is_file();
+            match role {
+                Role::Other => {}
+                Role::Program | Role::Script if is_command => self.line(word, at),
+                Role::Program | Role::Script => self.follow(word, role, at),
+                Role::Argument if at.is_system => {}
+                Role::Argument if runs_directory && word.starts_with(['/', '$']) => {
+                    self.follow(&format!("{word}/*"), Role::Program, at);
+                }
+                Role::Argument => self.argument(word, at),
+            }
+            runs_directory |= base_name(word) == "run-parts";
+        }
+    }
+
+    /// Reads an argument if it looks like a program or a command.
+    fn argument(&mut self, word: &str, at: At<'_>) {
+        // It may be the value of an option.
+        let word =
+            word.strip_prefix('-').and_then(|option| option.split_once('=')).map_or(word, |(_, value)| value);
+        let first = word.split(SEPARATORS).next().unwrap_or(word);
+        let is_script = has_script_suffix(first) && first.contains('/') && !first.contains([':', '=']);
+
+        if is_own_program(word) || (is_script && first == word) {
+            self.follow(word, Role::Argument, at);
+        } else if first != word && (is_script || runs_commands(first) || is_own_program(first)) {
+            self.line(word, at);
         }
     }
 
     /// Reads the file that a word names, if that is a script.
-    fn follow(&mut self, word: &str, is_interpreted: bool, at: At<'_>) {
+    fn follow(&mut self, word: &str, role: Role, at: At<'_>) {
+        let is_interpreted = role == Role::Script;
         let is_script = has_script_suffix(word);
         // A computed directory is nearly always the script's own.
         let computed = word.rsplit_once('$').and_then(|(_, rest)| rest.split_once('/'));
@@ -215,18 +349,30 @@ impl Reader {
             Some(None) if !(is_script || is_interpreted && at.is_shell) => return,
             Some(None) | None => beside,
         };
-        let is_data = path.is_file() && !is_executable(&path);
-        let is_called = is_interpreted || is_script || at.is_shell && !word.contains(['=', ':', '<']);
-        if is_data && !is_interpreted && at.file.is_some() {
-            return;
-        }
-        if let Err(why) = self.file(&path, at)
-            && is_called
-            && !at.is_system
-        {
-            let caller = at.file.map_or(String::new(), |_| format!(", called in {},", self.place(at)));
-            let why = if word.contains('$') { "its name is computed".to_owned() } else { why.to_string() };
-            self.found.unread.insert(shown(Path::new(word)) + &caller, why);
+        let is_called = is_interpreted
+            || is_script
+            || (role == Role::Program && at.is_shell && !word.contains(['=', ':', '<']));
+
+        for path in matching_files(path) {
+            let is_data = path.is_file() && !is_executable(&path);
+            if is_data && !is_interpreted && at.file.is_some() {
+                continue;
+            }
+            let Err(error) = self.file(&path, at) else { continue };
+            // keepalived's own files have been reported as such.
+            if !is_called || at.is_system || names_keepalived(word, false) {
+                continue;
+            }
+
+            let is_absent = error.kind() == io::ErrorKind::NotFound;
+            if is_absent && at.file.is_some() && !is_interpreted && is_tool_path(word) {
+                self.found.absent_tools.insert(shown(Path::new(word)));
+            } else {
+                let caller = at.file.map_or(String::new(), |_| format!(" (called in {})", self.place(at)));
+                let why =
+                    if word.contains('$') { "its name is computed".to_owned() } else { error.to_string() };
+                self.found.unread.insert(shown(Path::new(word)) + &caller, why);
+            }
         }
     }
 
@@ -242,8 +388,7 @@ impl Reader {
         let file = File::options().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path)?;
         let (mut file, mut bytes) = (file.take(metadata.len()), Vec::new());
         file.by_ref().take(64).read_to_end(&mut bytes)?;
-        let is_system = at.is_system
-            || SYSTEM.iter().any(|directory| path.starts_with(directory)) && path.extension().is_none();
+        let is_system = at.is_system || is_system_file(path);
         if bytes.contains(&0) {
             let is_tool = is_system || at.file.is_some();
             return if is_tool { Ok(()) } else { Err(io::Error::other("it is a binary file")) };
@@ -264,6 +409,16 @@ impl Reader {
         };
         let mut whole = String::new();
         for (part, line) in text.lines().chain([""]).zip(1..) {
+            // Outside a shell, a name can reach a variable only from a string.
+            if !is_shell
+                && part
+                    .split(['"', '\''])
+                    .skip(1)
+                    .step_by(2)
+                    .any(|text| !text.contains(' ') && is_service_name(text))
+            {
+                self.passed = Passed::Alone;
+            }
             whole += part.trim_end_matches('\\');
             if !part.ends_with('\\') || part.trim_start().starts_with('#') {
                 let at = At { file: Some(path), line, depth: at.depth, is_shell, is_system, ..At::default() };
@@ -273,23 +428,6 @@ impl Reader {
         Ok(())
     }
 
-    /// A word with the variables that are known so far.
-    fn expanded(&self, word: &str) -> String {
-        let mut parts = word.split('$');
-        let mut text = parts.next().unwrap_or_default().to_owned();
-        for part in parts {
-            let braced = part.strip_prefix('{').and_then(|part| part.split_once('}'));
-            let (name, rest) =
-                braced.unwrap_or(part.split_at(part.find(|c| !is_name(c)).unwrap_or(part.len())));
-            let (name, default) = name.split_once(":-").map_or((name, None), |(name, it)| (name, Some(it)));
-            match self.variables.get(name).map(String::as_str).or(default) {
-                Some(value) if text.len() + value.len() <= VALUE_MAX => text.extend([value, rest]),
-                _ => text.extend(["$", part]),
-            }
-        }
-        text
-    }
-
     fn place(&self, at: At<'_>) -> String {
         match at.file {
             None => "this command".to_owned(),
@@ -297,6 +435,34 @@ impl Reader {
             Some(file) => format!("line {} of {} (used by {})", at.line, shown(file), shown(&self.outermost)),
         }
     }
+}
+
+/// Whether a command runs what it reads, or makes arguments of it.
+fn runs_input(words: &[String]) -> bool {
+    let mut names =
+        words.iter().map(|word| base_name(word)).filter(|name| !name.starts_with('-') && *name != "sudo");
+    match names.next() {
+        Some("xargs" | "at" | "batch" | "ssh") => true,
+        Some("sh" | "bash") => names.next().is_none(),
+        _ => false,
+    }
+}
+
+/// The files that a path with `*` in its last part stands for. Any other path stands for itself.
+fn matching_files(path: PathBuf) -> Vec<PathBuf> {
+    let text = path.to_string_lossy();
+    if !base_name(&text).contains('*') || !path.parent().is_some_and(Path::is_dir) {
+        return vec![path];
+    }
+
+    let found = glob::glob(&text.replace("**", "*")).into_iter().flatten().flatten();
+    // One more than the limit, so that it is reported.
+    found.filter(|path| path.is_file()).take(FILES_MAX + 1).collect()
+}
+
+/// Whether a value has keepalived's name, as a service manager or `pkill` takes it.
+fn is_service_name(value: &str) -> bool {
+    value.split([' ', '=', ',']).any(|word| is_in("keepalived keepalived.service $keepalived", word))
 }
 
 /// Whether a word stands for keepalived's process, unit or own files. Its directories, and logs or scripts that are
@@ -315,7 +481,10 @@ fn names_keepalived(word: &str, has_verb: bool) -> bool {
                 name == "keepalived" && is_in("bin sbin init.d rc.d service", base_name(directory))
             }
             // keepalived is the parent of its scripts.
-            None => name.contains("keepalived") || has_verb && is_in("keepalive $ppid", name),
+            None if has_verb && name == "$ppid" => true,
+            // `pkill` and `systemctl` take patterns.
+            None if has_verb && name.len() >= 5 && "keepalived".starts_with(name) => true,
+            None => name.contains("keepalived"),
         }
     })
 }
@@ -338,7 +507,7 @@ fn split(line: &str) -> (Vec<Vec<String>>, Vec<String>) {
                 });
                 let inner: String = inner.collect();
                 // The output may be a process ID that is killed later.
-                word += if names_keepalived(&inner, false) { "$keepalived" } else { "$_" };
+                word += if names_keepalived(&inner, false) { "$keepalived" } else { OUTPUT };
                 substitutions.extend((!inner.starts_with('(')).then_some(inner));
             }
             (None, '"' | '\'') => quote = Some(letter),
@@ -359,18 +528,6 @@ fn split(line: &str) -> (Vec<Vec<String>>, Vec<String>) {
     words.extend((!word.is_empty() && !is_output).then_some(word));
     commands.push(words);
     (commands, substitutions)
-}
-
-fn is_in(list: &str, word: &str) -> bool {
-    list.split(' ').any(|one| one == word)
-}
-
-fn is_name(letter: char) -> bool {
-    letter.is_ascii_alphanumeric() || letter == '_'
-}
-
-fn base_name(path: &str) -> &str {
-    path.rsplit('/').next().unwrap_or(path)
 }
 
 fn shown(path: &Path) -> String {

@@ -31,7 +31,6 @@ pub(super) struct Defaults {
 impl Defaults {
     /// The user of a script that names this one or none; none for root.
     pub(super) fn user(&self, named: Option<String>, place: Place, notes: &mut Notes) -> Option<String> {
-        let exists = |name: &str| User::from_name(name).is_ok_and(|user| user.is_some());
         let Some(user) = named.or_else(|| self.user.clone()) else {
             let found = exists(DEFAULT_USER);
             if self.is_secure && !found {
@@ -66,7 +65,19 @@ impl Defaults {
     /// The line of a hook for `KEYWORD SCRIPT [USER [GROUP]]`.
     pub(super) fn hook(&self, line: &Statement, notes: &mut Notes) -> Option<String> {
         let probe = program(line.first(), line.place, notes)?;
-        let Some(user) = self.user(user(&line.words[2..]), line.place, notes) else {
+        report_if_not_runnable(&probe, line.place, notes);
+
+        let user = match user(&line.words[2..]) {
+            Some(named) if !exists(&named) => {
+                let what = "the word after the script is its user, and this machine has no such user: keepalived ignores \
+                            the script, while Standin's hook fails. If the word is an argument, put it in quotes together \
+                            with the script, and import again";
+                notes.add(Kind::Different, line.place, what);
+                Some(named)
+            }
+            named => self.user(named, line.place, notes),
+        };
+        let Some(user) = user else {
             report_if_unsafe(&Caller::Hook(line.keyword().into()), &probe, line.place, notes);
             return Some(probe.shell_line());
         };
@@ -91,9 +102,19 @@ fn in_shell(shell: &str, text: &str) -> String {
     }
 }
 
-/// `NAME [GROUP]` as `NAME[:GROUP]`.
+/// `NAME [[:]GROUP]` as `NAME[:GROUP]`.
 pub(super) fn user(words: &[String]) -> Option<String> {
-    (!words.is_empty()).then(|| words[..words.len().min(2)].join(":"))
+    match words {
+        [] => None,
+        [name] => Some(name.clone()),
+        [name, group, ..] => Some(format!("{name}:{}", group.trim_start_matches(':'))),
+    }
+}
+
+/// Whether this machine has the user of `NAME[:GROUP]`.
+fn exists(user: &str) -> bool {
+    let name = user.split(':').next().unwrap_or_default();
+    User::from_name(name).is_ok_and(|user| user.is_some())
 }
 
 /// What a script's text runs; none if it is empty. Text that is plainly written for a shell gets one, as it did in
@@ -142,6 +163,21 @@ pub(super) fn report_if_missing(probe: &Probe, place: Place, notes: &mut Notes) 
     }
 }
 
+/// keepalived drops such a notify script too. A path that does not exist is reported when the scripts are read.
+fn report_if_not_runnable(probe: &Probe, place: Place, notes: &mut Notes) {
+    let Probe::Program(words) = probe else { return };
+    let problem = match find_program(&words[0]) {
+        Some(path) if !is_executable(&path) => "is not executable",
+        None if !words[0].contains(['/', '.']) => "is no program of this machine",
+        Some(_) | None => return,
+    };
+    let what = format!(
+        "{} {problem}: on such a host, keepalived ignores the script, while Standin's hook fails",
+        quoted(&words[0])
+    );
+    notes.add(Kind::Different, place, what);
+}
+
 /// Reports the scripts on this machine that Standin would refuse to run as root.
 pub(super) fn report_if_unsafe(caller: &Caller, probe: &Probe, place: Place, notes: &mut Notes) {
     for finding in Executables::existing(caller, probe.shell_line()).findings(&trusted_by_daemon()) {
@@ -174,7 +210,7 @@ fn split(text: &str) -> (Vec<Word>, bool) {
                 quote = Some(letter);
                 word.get_or_insert_default();
             }
-            (None, _) if letter.is_whitespace() => words.extend(word.take()),
+            (None, _) if letter.is_ascii() && letter.is_whitespace() => words.extend(word.take()),
             (None, _) => {
                 // A single `&` within a word belongs to a URL.
                 has_operators |= "|;<>`".contains(letter)

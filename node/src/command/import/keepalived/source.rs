@@ -7,7 +7,7 @@ use standin_core::text::decode;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::escapes::Word;
-use super::repeats;
+use super::{repeats, typographic_quotes};
 use crate::runtime::jobs::files::read_now;
 
 /// The most files that a configuration may be made of.
@@ -92,6 +92,13 @@ impl Source<'_> {
         if text.contains('\0') {
             return Err(format!("{shown}: this is not a text file (expected UTF-8, not UTF-16)"));
         }
+        if text.lines().map(|line| line.trim().matches('\r').count()).sum::<usize>()
+            > text.matches('\n').count()
+        {
+            return Err(format!(
+                "{shown}: its lines end with CR, so keepalived reads them as one line (expected LF or CR LF)"
+            ));
+        }
         let file = self.notes.file(path);
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         let folder = std::mem::replace(&mut self.folder, folder);
@@ -161,7 +168,10 @@ impl Source<'_> {
         let found = glob::glob(&path.to_string_lossy());
         let mut files: Vec<_> = found.into_iter().flatten().flatten().filter(|path| path.is_file()).collect();
         files.sort_unstable();
-        if files.is_empty() {
+        if files.is_empty() && pattern.contains(['*', '?']) && path.parent().is_some_and(Path::is_dir) {
+            let what = format!("no file of this machine matches {}, so nothing is included", quoted(pattern));
+            self.notes.add(Kind::Minor, place, what);
+        } else if files.is_empty() {
             let what = format!(
                 "this machine has no file {}: copy it here and import again, or delete this line",
                 quoted(&path.to_string_lossy())
@@ -232,12 +242,7 @@ impl Source<'_> {
                 }
                 (None, '$') if letters.as_str().starts_with('{') => {
                     let name: String = letters.by_ref().take_while(|letter| *letter != '}').skip(1).collect();
-                    let what = format!(
-                        "{} is not defined in the file: write its value here, and import again. keepalived 2.2.7 mistakes its \
-                         braces for a block, and skips lines",
-                        quoted(&name)
-                    );
-                    self.notes.add(Kind::Missing, place, what);
+                    self.undefined(&name, words.first(), place);
                     format!("${name}").chars().for_each(|letter| word.get_or_insert_default().push(letter));
                 }
                 (None, '{' | '}') => {
@@ -253,7 +258,10 @@ impl Source<'_> {
             }
         }
         words.extend(word.map(|word| word.finish(place, self.notes)));
-        if quote.is_some() {
+        if quote.is_some() && typographic_quotes::are_in(text) {
+            typographic_quotes::report(place, self.notes);
+            words.clear();
+        } else if quote.is_some() {
             let what = format!("the quotes of {} are not closed: keepalived ignores it", quoted(&words[0]));
             self.notes.mistake(place, what);
             words.clear();
@@ -261,7 +269,28 @@ impl Source<'_> {
         self.end_line(&mut words, rest, place);
     }
 
+    /// Reports `${name}` in the line of a keyword.
+    fn undefined(&mut self, name: &str, keyword: Option<&String>, place: Place) {
+        let what = match name.strip_prefix("_ENV ") {
+            // VRRP's secrets are not imported.
+            Some(_) if keyword.is_some_and(|keyword| ["auth_pass", "key"].contains(&keyword.as_str())) => {
+                return;
+            }
+            Some(variable) => format!(
+                "{} comes from keepalived's environment: write its value here, and import again",
+                quoted(variable.trim())
+            ),
+            None => format!(
+                "{} is not defined in the file: write its value here, and import again. keepalived 2.2.7 mistakes its \
+                 braces for a block, and skips lines",
+                quoted(name)
+            ),
+        };
+        self.notes.add(Kind::Missing, place, what);
+    }
+
     fn end_line(&mut self, words: &mut Vec<String>, written: &str, place: Place) {
+        typographic_quotes::review(words, place, self.notes);
         if !words.is_empty() {
             self.tokens.push(Token::Line(place, std::mem::take(words), written.trim().to_owned()));
         }

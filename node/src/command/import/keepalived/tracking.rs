@@ -1,6 +1,6 @@
 //! What an instance tracks, as checks and weights with keepalived's meaning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::super::probe::{Check, Probe};
@@ -37,19 +37,25 @@ pub(super) enum Unweighted {
     Owner,
 }
 
-/// The definitions so far, whether each is tracked, and its notes, of which most matter only then.
+/// The definitions so far.
 #[derive(Debug, Default)]
-pub(super) struct Trackers(BTreeMap<(List, String), (Tracker, bool, Notes)>);
+pub(super) struct Trackers {
+    /// Each with whether it is tracked, and its notes, of which most matter only then.
+    defined: BTreeMap<(List, String), (Tracker, bool, Notes)>,
+    /// The names of those that keepalived ignores, which a note already says.
+    ignored: BTreeSet<String>,
+}
 
 impl Trackers {
     /// Reads a `vrrp_script`, `vrrp_track_process` or `track_file`.
     pub(super) fn define(&mut self, block: &Statement, defaults: &Defaults, notes: &mut Notes) {
         let mut own = Notes::default();
         let Some(tracker) = Tracker::read(block, defaults, &mut own) else {
+            self.ignored.insert(block.first().to_owned());
             return notes.adopt(own, |_| true);
         };
         let key = (tracker.list, block.first().to_owned());
-        let (first, ..) = self.0.entry(key).or_insert((tracker, false, own));
+        let (first, ..) = self.defined.entry(key).or_insert((tracker, false, own));
         if first.place != block.place {
             let what = format!("{} is already defined: keepalived uses the first one", quoted(block.first()));
             notes.mistake(block.place, what);
@@ -85,9 +91,11 @@ impl Trackers {
         let name = line.keyword();
         let tracker = if list == List::Interface {
             Tracker::interface(name, line.place)
-        } else if let Some((tracker, is_tracked, _)) = self.0.get_mut(&(list, name.to_owned())) {
+        } else if let Some((tracker, is_tracked, _)) = self.defined.get_mut(&(list, name.to_owned())) {
             *is_tracked = true;
             tracker.clone()
+        } else if self.ignored.contains(name) {
+            return None;
         } else {
             let what =
                 format!("{} is not defined above this line: keepalived does not watch it", quoted(name));
@@ -101,7 +109,7 @@ impl Trackers {
     /// Reports what nothing tracks. Returns the shell lines that initialise tracked files.
     pub(super) fn finish(self, notes: &mut Notes) -> Vec<String> {
         let mut lines = Vec::new();
-        for (tracker, is_tracked, own) in self.0.into_values() {
+        for (tracker, is_tracked, own) in self.defined.into_values() {
             notes.adopt(own, |kind| is_tracked || kind == Kind::Mistake);
             if !is_tracked {
                 let what = format!(
@@ -122,8 +130,8 @@ fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight
     let ["weight", value, ref rest @ ..] = words[..] else {
         if !words.is_empty() {
             let what = "expected one name on a line, then `weight NUMBER`: keepalived 2.2.7 ignores the line, and so does the \
-                import. Correct it, and import again";
-            notes.add(Kind::Missing, line.place, what);
+                import";
+            notes.mistake(line.place, what);
         }
         return words.is_empty().then_some(default);
     };
@@ -137,8 +145,7 @@ fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight
         Some(&"reverse") => true,
         Some(&"noreverse") => false,
         Some(other) => {
-            notes.add(
-                Kind::Missing,
+            notes.mistake(
                 line.place,
                 format!("{} is neither `reverse` nor `noreverse`: it is ignored", quoted(other)),
             );

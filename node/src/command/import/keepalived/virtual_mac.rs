@@ -30,7 +30,9 @@ pub(super) fn report_uses(blocks: &[Statement], notes: &mut Notes) {
 
 fn created_interface(instance: &Statement) -> Option<String> {
     let line = KEYWORDS.iter().find_map(|keyword| instance.last(keyword))?;
-    // The line may also have a MAC address.
-    let given = line.words[1..].iter().find(|word| *word != "name" && !word.contains(':'));
+    // The line may also have a MAC address and options.
+    let mut words = line.words[1..].iter().take_while(|word| *word != "group");
+    let given =
+        words.find(|word| !["name", "netlink_notify_msg"].contains(&word.as_str()) && !word.contains(':'));
     given.cloned().or_else(|| Some(format!("vrrp.{}", instance.last("virtual_router_id")?.first())))
 }

@@ -1,0 +1,136 @@
+//! A script that stops keepalived is found, however it is called and however it gets the name.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+
+use standin_node::command::import::{Kind, Note, import, report};
+
+/// Scripts beside the check, in `DIR`.
+const OTHERS: [(&str, &str); 4] = [
+    ("halt", "#!/bin/sh\nsystemctl stop keepalived"),
+    ("hooks/10-halt", "#!/bin/sh\nsystemctl stop keepalived"),
+    ("unit", "#!/bin/sh\nsystemctl stop \"$1\""),
+    ("unit.py", "#!/usr/bin/python3\nsubprocess.run(['systemctl', 'stop', sys.argv[1]])"),
+];
+
+/// The notes about a check with these arguments and lines, without those that only inform.
+fn notes(arguments: &str, lines: &str) -> Vec<Note> {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path();
+    fs::create_dir(path.join("hooks")).unwrap();
+    for (name, text) in OTHERS.into_iter().chain([("check", lines)]) {
+        fs::write(path.join(name), text.replace("DIR", path.to_str().unwrap())).unwrap();
+        fs::set_permissions(path.join(name), Permissions::from_mode(0o755)).unwrap();
+    }
+
+    let text = format!(
+        "vrrp_script s {{\nscript \"{}/check {arguments}\"\nuser nobody\n}}\nvrrp_instance A {{\ninterface eth0\n\
+         virtual_router_id 1\nvirtual_ipaddress {{ 192.0.2.10/24 }}\ntrack_script {{ s }}\n}}\n",
+        path.display()
+    );
+    let file = path.join("keepalived.conf");
+    fs::write(&file, text).unwrap();
+
+    let nodes = ["10.0.0.1".parse().unwrap(), "10.0.0.2".parse().unwrap()];
+    let mut notes = import(&[file.clone(), file], &nodes).unwrap().notes;
+    notes.retain(|note| note.kind != Kind::Needless);
+    notes
+}
+
+#[track_caller]
+fn assert_reported(arguments: &str, lines: &str, expected: &str) {
+    let said = report(&notes(arguments, lines));
+    assert!(said.contains(expected), "{lines}\n{said}");
+}
+
+#[test]
+fn a_script_is_followed_behind_any_wrapper() {
+    for lines in [
+        "taskset -c 0 DIR/halt",
+        "ssh -i /no/key root@localhost DIR/halt",
+        "ssh localhost 'cd /; DIR/halt now'",
+        "ip netns exec blue DIR/halt",
+        "never-heard-of --fast DIR/halt",
+        "never-heard-of 'DIR/halt now'",
+        "never-heard-of --exec=DIR/halt",
+        "find . -exec sh DIR/halt",
+        "trap 'DIR/halt now' EXIT",
+        "function end { DIR/halt; }",
+        "RUN='ssh -q peer'\n$RUN DIR/halt",
+        "if true; then S=DIR/halt; else S=/bin/true; fi\n$S",
+        "for hook in DIR/hooks/*; do \"$hook\"; done",
+        "run-parts DIR/hooks",
+        "echo DIR/halt | at now",
+        "echo 'systemctl stop keepalived' | sudo sh",
+    ] {
+        assert_reported("", lines, "controls keepalived");
+    }
+}
+
+#[test]
+fn the_name_is_followed_through_arguments_and_variables() {
+    for (arguments, lines) in [
+        ("keepalived", "systemctl stop \"$1\""),
+        ("web keepalived.service", "shift\nsystemctl stop \"$@\""),
+        ("keepalived", "UNIT=${1:-nginx}\nservice $UNIT stop"),
+        ("keepalived", "pid=$(pidof \"$1\")\nkill $pid"),
+        ("", "DIR/unit keepalived"),
+        ("", "DIR/unit.py keepalived"),
+        ("", "env UNIT=keepalived sh -c 'pkill $UNIT'"),
+        ("", "end() {\nlocal -r unit=$1\n/etc/init.d/$unit stop\n}\nend keepalived"),
+        ("", "end() { systemctl stop $UNIT; }\nUNIT=keepalived\nend"),
+        ("", "if true; then UNIT=keepalived; else UNIT=nginx; fi\nsystemctl stop $UNIT"),
+        ("", "for unit in nginx keepalived; do\nsystemctl stop $unit\ndone"),
+        ("", "UNITS=(nginx keepalived)\nsystemctl stop \"${UNITS[@]}\""),
+        ("", "UNIT=keepalived.service\nkillall ${UNIT%.service}"),
+        ("", "echo keepalived | xargs systemctl stop"),
+        ("", "systemctl stop 'keepal*'"),
+        ("", "#!/usr/bin/python3\nunit = 'keepalived'\nos.system('systemctl stop ' + unit)"),
+    ] {
+        assert_reported(arguments, lines, "controls keepalived");
+    }
+    assert_reported("keepalived", "systemctl is-active $1", "mentions keepalived");
+}
+
+#[test]
+fn a_name_that_is_known_only_at_run_time_is_reported() {
+    for lines in [
+        "systemctl stop $(cat /etc/unit)",
+        "read -r unit </etc/unit\npkill \"$unit\"",
+        "systemctl stop $FROM_THE_ENVIRONMENT",
+        "end() { systemctl stop $1; }\nend 'nginx keepalived'",
+    ] {
+        assert_reported("", lines, "known only at run time");
+    }
+}
+
+#[test]
+fn a_missing_script_behind_a_wrapper_is_reported() {
+    for lines in ["taskset 0x1 /no/such", "ssh -o BatchMode=yes peer /no/such", "never-heard-of /no/such.sh"]
+    {
+        assert_reported("", lines, "cannot be read");
+    }
+}
+
+#[test]
+fn data_and_other_services_are_not_reported() {
+    for (arguments, lines) in [
+        ("", "export STORE=/no/store\nsudo -u nobody -i storectl -f -d $STORE"),
+        ("", "flock -w 5 /no/lock storectl /no/store"),
+        ("", "runuser -u nobody storectl /no/store"),
+        ("", "ssh -i /no/key peer storectl /no/store"),
+        ("", "pgrep -f /no/server.py\nchmod +x DIR/halt"),
+        ("nginx", "logger -t keepalived down\nsystemctl restart \"$1\""),
+        ("", "TAG=keepalived\nUNIT=nginx\nsystemctl restart $UNIT"),
+        ("", "for unit in nginx haproxy; do systemctl start $unit; done"),
+        ("", "kill $(cat /run/nginx.pid)"),
+    ] {
+        assert_eq!(notes(arguments, lines), [], "{lines}");
+    }
+}
+
+#[test]
+fn missing_installed_software_is_a_difference_without_an_action() {
+    let notes = notes("", "/usr/bin/no-such-cli ping\n${NO_HOME}/bin/sqlplus -L");
+    assert_eq!(Vec::from_iter(notes.iter().map(|note| note.kind)), [Kind::Minor], "{notes:?}");
+}
