@@ -13,6 +13,7 @@ mod incidents;
 mod kits;
 mod messages;
 mod page;
+mod page_directory;
 mod peer;
 mod rehearsal;
 mod released;

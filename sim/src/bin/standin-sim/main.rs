@@ -16,6 +16,7 @@ mod examples;
 #[cfg(test)]
 #[path = "../../../../tests/help_examples.rs"]
 mod help_examples;
+mod page_directory;
 mod rehearse;
 #[cfg(test)]
 #[path = "../../../engine/src/test_protocol.rs"]

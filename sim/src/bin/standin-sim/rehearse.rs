@@ -1,9 +1,8 @@
 //! `rehearse`: what clients of one cluster meet when something breaks there.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::IsTerminal as _;
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::io::{self, IsTerminal as _};
+use std::path::PathBuf;
 
 use standin_core::text::{Problems, decode_strictly, parse_duration};
 use standin_core::time::Duration;
@@ -22,8 +21,9 @@ use standin_sim::scenario::parse::{protocol, title};
 use standin_sim::world::time::Moment;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_ctdb::CtdbKit;
-use standin_sim_engine::cli::output_file::AtomicFile;
 use standin_sim_engine::cli::{BAD_FILE, Refusal, print};
+
+use crate::page_directory::write_pages;
 
 /// Simulate every kind of fault in one cluster, and report what its clients would see.
 #[derive(Clone, Debug, clap::Args)]
@@ -141,10 +141,14 @@ fn run_on<K: Rehearsable>(text: &str, args: &Rehearse, pairs: Option<Pairs<'_, K
         let name = title(text).unwrap_or_else(|| name.clone());
         let pairs = deep.as_ref().map(Deep::html).unwrap_or_default();
         let index = Index::new(&name, &advice, &notes).with_pairs(&pairs);
-        write_pages(directory, workers.once("drawing the faults", || rehearsal.pages(&all, &report, index)))?;
-        if let Some(deep) = &deep {
-            write_pages(directory, workers.once("drawing the pairs", || deep.timelines(&name)))?;
-        }
+        let draw = || {
+            let mut pages = workers.once("drawing the faults", || rehearsal.pages(&all, &report, index))?;
+            if let Some(deep) = &deep {
+                pages.extend(workers.once("drawing the pairs", || deep.timelines(&name))?);
+            }
+            Ok(pages)
+        };
+        write_pages(directory, draw())?;
     }
     if args.json {
         let mut json = rehearsal.json(&report);
@@ -397,13 +401,4 @@ fn one_question<K: Rehearsable>(
         print(&format!("{saw}\n{result}\nThe scenario:\n\n{scenario}"));
     }
     Ok((args.at_most.is_some() && figures.rating != Rating::Ok).into())
-}
-
-fn write_pages(directory: &Path, pages: io::Result<Vec<(String, Vec<u8>)>>) -> Result<(), Refusal> {
-    let refuse = |why: io::Error| Refusal::file(directory, &why.to_string());
-    fs::create_dir_all(directory).map_err(refuse)?;
-    for (name, page) in pages.map_err(refuse)? {
-        AtomicFile::begin(&directory.join(name))?.finish(|out| out.write_all(&page))?;
-    }
-    Ok(())
 }
