@@ -86,8 +86,7 @@ impl Deep {
                 let facts = BTreeMap::from_iter(self.facts(row));
                 let mut cells = vec![link(number, &format!("{number}. {}", row.title()))];
                 for column in &heading[1..] {
-                    let lines = facts.get(column.as_str()).into_iter().flatten();
-                    cells.push(Vec::from_iter(lines.map(|line| with_code(line))).join("<br>"));
+                    cells.push(facts.get(column.as_str()).map_or_default(|lines| fact_html(column, lines)));
                 }
                 rows += &html_row("", &heading, &cells);
             }
@@ -157,6 +156,16 @@ impl Deep {
     }
 }
 
+/// The lines of the status are one sentence. Those of the other facts are separate items.
+fn fact_html(name: &str, lines: &[String]) -> String {
+    let lines: Vec<_> = lines.iter().map(|line| with_code(line)).collect();
+    if name == "status" || lines.len() < 2 {
+        lines.join(" ")
+    } else {
+        format!("<ul><li>{}</ul>", lines.join("<li>"))
+    }
+}
+
 fn file_name(number: usize) -> String {
     format!("pair-{number}.html")
 }
@@ -170,5 +179,16 @@ const fn class(damage: Damage) -> &'static str {
     match damage {
         Damage::SplitBrain | Damage::BriefSplitBrain => "failed",
         Damage::Outage | Damage::RoutedOutage => "caution",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remedies_are_items_of_a_list() {
+        let remedies = ["a witness".to_owned(), "a `<check>`".to_owned()];
+        assert_eq!(fact_html("remedy", &remedies), "<ul><li>a witness<li>a <code>&lt;check&gt;</code></ul>");
     }
 }
