@@ -66,6 +66,25 @@ fn redis_has_gossip() {
 }
 
 #[test]
+fn a_redis_vote_has_its_request_as_its_cause_and_its_sender_is_known() {
+    let scenario = "protocol gossip\nnodes 6\nset masters 3\nat 1s failover n4 force\nend 2s";
+    let data = check_page("vote", scenario, &["asks for a vote"]);
+    let close_up = &data["close_up"];
+    let messages: Vec<_> = rows(close_up, "messages").collect();
+    let votes: Vec<_> = messages.iter().filter(|(text, _)| text.starts_with("auth ack")).collect();
+
+    assert_eq!(votes.len(), 3);
+    for (text, vote) in votes {
+        let (request_text, request) = messages[vote[6].as_u64().unwrap() as usize];
+        assert!(request_text.starts_with("auth request"), "{request_text}");
+        assert_eq!([&request[1], &request[2]], [&vote[2], &vote[1]]);
+
+        let sender = close_up["node_ids"].as_array().unwrap().iter().find(|entry| entry[1] == vote[1]);
+        assert!(text.contains(sender.unwrap()[0].as_str().unwrap()), "{text}");
+    }
+}
+
+#[test]
 fn a_long_assignment_is_shortened_and_a_truncated_one_has_only_a_size() {
     let (addresses, mut bytes) = ((1..=9).map(|last| [10, 1, 0, last].into()).collect(), Vec::new());
     Message::Assignment { term: Term::default(), incarnation: 1, granted_heartbeat: 1, number: 1, addresses }
