@@ -5,6 +5,8 @@ mod address_checks;
 mod address_nodes;
 mod beacons;
 mod bgp;
+#[path = "../../../tests/browser/mod.rs"]
+mod browser;
 mod claims;
 #[path = "../common/mod.rs"]
 mod common;

@@ -1,5 +1,7 @@
 //! What `standin-sim` prints and draws for people, and the copies of that in the README and the manual.
 
+#[path = "../../../tests/browser/mod.rs"]
+mod browser;
 mod bursts;
 mod checks;
 mod cloud_budget;

@@ -1,7 +1,5 @@
 //! The HTML page of a run.
 
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 use std::process::Command;
 use std::{env, fs};
 
@@ -13,6 +11,9 @@ use standin_sim::scenario::run::play_in;
 use standin_sim::world::time::Moment;
 use standin_sim_ctdb::CtdbKit;
 use standin_sim_engine::page::{Heading, Recorded, Summary, write, write_recorded};
+
+use crate::browser::{Browser, Key, Screen};
+use crate::temporary;
 
 /// A follower loses power for a while; a nodes file is no such thing.
 const STORY: &str = "nodes 3; seed 7; set public 3
@@ -79,40 +80,16 @@ fn texts_of_a_run_are_no_markup() {
     assert!(!page.contains("{{") && !page.contains("http"), "nothing is missing, nothing is fetched");
 }
 
-/// Runs first in the page: what goes wrong later is seen, and frames come by the browser's virtual time, as timers do.
-const BEFORE: &str = "<script>
-  const wrong = [];
-  addEventListener('error', event => wrong.push(event.message));
-  requestAnimationFrame = draw => setTimeout(draw, 16);
-</script>";
+/// Whether each lane has some colour.
+const ARE_LANES_PAINTED: &str = "[...document.querySelectorAll('.lane canvas')]
+  .every(canvas => canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data.some(Boolean))";
 
-/// Looks at the page as a reader would, and leaves what it saw in the document.
-const AFTER: &str = "<script>(async () => {
-  const text = id => document.getElementById(id).textContent.replaceAll('\\u00a0', ' ');
-  const until = async so => { while (!so()) await new Promise(done => setTimeout(done, 20)); };
-  const pixels = canvas => canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height).data;
-  const lanes = [...document.querySelectorAll('.lane canvas')];
-  await until(() => lanes.every(canvas => pixels(canvas).some(Boolean)));
-  const seen = [lanes.length, text('title'), text('span')];
-  dispatchEvent(new KeyboardEvent('keydown', { key: '0' }));
-  await until(() => location.hash);
-  seen.push(location.hash);
-  location.hash = '#t=58s..62s';
-  await until(() => text('span') === '4 s from 58 s');
-  seen.push(text('messages').includes('power-off n1'));
-  history.back();
-  await until(() => text('span') === '2 min 20 s from 0 s');
-  document.body.dataset.seen = JSON.stringify([...seen, wrong]);
-})();</script>";
-
-/// The same for an incident.
-const AFTER_INCIDENT: &str = "<script>
-  const texts = query => [...document.querySelectorAll(query)].map(it => it.textContent.replaceAll('\\u00a0', ' '));
+/// The labels of an axis of 250 pixels.
+const TICKS: &str = "{
   const ticks = [];
   paintAxis({ fillRect() {}, measureText: () => ({ width: 0 }), fillText: it => ticks.push(it) }, scaleOf(view.from, view.to, 250));
-  const seen = ['#span', '.heads button', '#stretches p', '#in-view'].map(texts);
-  document.body.dataset.seen = JSON.stringify([...seen, ticks, wrong]);
-</script>";
+  ticks;
+}";
 
 /// The story as if it was recorded around midnight, and all addresses were removed when the power failed.
 fn incident_page(outcome: &Outcome) -> String {
@@ -144,43 +121,30 @@ fn a_browser_draws_the_page_without_an_error() {
         return;
     }
     let outcome = story();
-    // Times, three addresses, the leader and three hosts; the outage from 60 s on.
-    let expected = json!([8, HEADING.title, "Worst minute: 60 s from 42.6 s", "#t=0s..140s", true, []]);
-    assert_eq!(seen(&page(&outcome), AFTER), expected);
+    let (_directory, [run_file, incident_file]) = temporary(["run.html", "incident.html"]);
+    fs::write(&run_file, page(&outcome)).unwrap();
+    fs::write(&incident_file, incident_page(&outcome)).unwrap();
+
+    let screen = Screen { width: 1_400, height: 1_000, has_touch: false };
+    let browser = &mut Browser::open(&format!("file://{run_file}"), screen);
+    browser.wait_until(ARE_LANES_PAINTED);
+    assert_eq!(browser.texts(".lane canvas").len(), 8, "times, three addresses, the leader and three hosts");
+    assert_eq!(browser.text("#title"), HEADING.title);
+    assert_eq!(browser.text("#span"), "Worst minute: 60 s from 42.6 s");
+
+    browser.press(Key::Char('0'));
+    browser.wait_until("location.hash === '#t=0s..140s'");
+    browser.evaluate("location.hash = '#t=58s..62s'");
+    browser.find_text("#span", "4 s from 58 s");
+    browser.wait_until("document.getElementById('messages').textContent.includes('power-off n1')");
+    browser.back();
+    browser.find_text("#span", "2 min 20 s from 0 s");
+
+    browser.go_to(&format!("file://{incident_file}"));
+    assert_eq!(browser.text("#span"), "The incident: 4 s from 23:59:57.5");
+    assert_eq!(browser.texts(".heads button"), ["web1", "web2", "<b>"]);
     let earlier = ["downtime of 10.1.0.11 at 23:59:24", "downtime of 10.1.0.12 at 23:59:24"];
-    let (span, ticks) = (["The incident: 4 s from 23:59:57.5"], ["23:59:58", "00:00:00"]);
-    let expected = json!([span, ["web1", "web2", "<b>"], earlier, [""], ticks, []]);
-    assert_eq!(seen(&incident_page(&outcome), AFTER_INCIDENT), expected);
-}
-
-/// What a script at the end of a page sees.
-fn seen(page: &str, script: &str) -> Value {
-    let temporary = tempfile::tempdir().expect("a directory can be made");
-    let folder = temporary.path();
-    let file = folder.join("page.html");
-    let page = page.replace("<head>", &format!("<head>{BEFORE}"));
-    fs::write(&file, page.replace("</body>", &format!("{script}</body>"))).expect("a file can be written");
-    let document = document(&file, folder);
-
-    let seen = document.split_once("data-seen=\"").and_then(|(_, rest)| rest.split_once('"'));
-    let seen = seen.unwrap_or_else(|| panic!("the page never came so far:\n{document}")).0;
-    let seen = seen.replace("&quot;", "\"").replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&");
-    serde_json::from_str(&seen).expect("as it was written")
-}
-
-/// What headless Chromium makes of a page, as HTML.
-fn document(page: &Path, folder: &Path) -> String {
-    let mut browser = Command::new("chromium");
-    browser.args(["--headless", "--disable-gpu", "--disable-quic", "--no-first-run"]);
-    browser.args(["--disable-background-networking", "--disable-component-update", "--disable-sync"]);
-    browser.arg(format!("--user-data-dir={}", folder.join("profile").display()));
-    // Its sandbox is not for root.
-    if fs::metadata("/proc/self").is_ok_and(|me| me.uid() == 0) {
-        browser.arg("--no-sandbox");
-    }
-    browser
-        .args(["--window-size=1400,1000", "--virtual-time-budget=20000", "--dump-dom"])
-        .arg(format!("file://{}", page.display()));
-    let output = browser.output().expect("it was there before");
-    String::from_utf8_lossy(&output.stdout).into_owned()
+    assert_eq!(browser.texts("#stretches p"), earlier);
+    assert_eq!(browser.text("#in-view"), "");
+    assert_eq!(browser.evaluate(TICKS), json!(["23:59:58", "00:00:00"]));
 }

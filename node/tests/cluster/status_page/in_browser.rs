@@ -1,14 +1,13 @@
 //! The page in Chromium is never green without fresh data, and has the same history on every node.
 
-use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use standin_testbed::{Network, Testbed, assert_in_time, comes_true};
 
-use super::browser::Browser;
 use super::{OPTIONS, PAGE, StalledDriver, get_json, on_client, port_of, request};
+use crate::browser::{Browser, Screen, Theme};
 use crate::common::bed::wait;
 use crate::{ALL, LIMIT, hosts, section, shell, standin, wait_out_start_up, wait_until_healthy, write};
 
@@ -18,6 +17,8 @@ const BANNER: &str = "document.querySelector(getComputedStyle(document.getElemen
 /// The six seconds of freshness, and a frame.
 const GREY_WITHIN: Duration = Duration::from_millis(6_300);
 const MARKUP: &str = "<b>shop</b>";
+/// The screen of the README's picture.
+const WIDE: Screen = Screen { width: 1_200, height: 600, has_touch: false };
 
 /// `stored`: the history that the first host has on its disk.
 fn start(name: &str, stored: &str) -> Option<Testbed> {
@@ -49,7 +50,6 @@ fn shows(browser: &mut Browser, expression: &str, text: &str) {
         "no {text:?} in {}",
         browser.evaluate("document.body.innerText")
     );
-    assert_eq!(browser.errors, [json!(null); 0]);
 }
 
 /// Waits for a banner and a text. With `STANDIN_SCREENSHOTS`, stores pictures of the page in that directory.
@@ -58,11 +58,10 @@ fn expect(browser: &mut Browser, name: &str, banner: &str, text: &str) {
     shows(browser, BANNER, banner);
     shows(browser, "document.body.innerText", text);
 
-    let Some(directory) = std::env::var_os("STANDIN_SCREENSHOTS").map(PathBuf::from) else { return };
-    for (width, is_dark) in [(1_200, false), (1_200, true), (360, false)] {
-        browser.resize(width, is_dark);
-        let file = format!("{name}-{width}{}.png", if is_dark { "-dark" } else { "" });
-        browser.screenshot(&directory.join(file));
+    for (screen, theme) in [(Screen::PHONE, Theme::Light), (WIDE, Theme::Dark), (WIDE, Theme::Light)] {
+        browser.set_screen(screen);
+        browser.set_theme(theme);
+        browser.screenshot(name);
     }
 }
 
@@ -106,8 +105,11 @@ fn the_page_fits_a_phone_keeps_text_as_text_and_turns_grey_with_a_stalled_driver
     });
     let Some(bed) = &start("page-browser", &stored.to_string()) else { return };
     on_client(&bed.space("client"), || {
-        let browser = &mut Browser::open(&format!("http://{}/", port_of(0, PAGE)));
-        browser.resize(360, true);
+        let browser = &mut Browser::open(
+            &format!("http://{}/", port_of(0, PAGE)),
+            Screen { width: 360, ..Screen::PHONE },
+        );
+        browser.set_theme(Theme::Dark);
         shows(browser, BANNER, "HEALTHY");
         shows(browser, "document.body.innerText", MARKUP);
         let overflows =
@@ -132,12 +134,12 @@ fn slow_a_hung_host_a_replayed_answer_and_a_dead_script_turn_grey_and_a_moved_ad
     wait_out_start_up(bed, &ALL);
     let address = bed.addresses()[0];
     on_client(&bed.space("client"), || {
-        let browser = &mut Browser::open(&format!("http://{address}:{PAGE}/"));
+        let browser = &mut Browser::open(&format!("http://{address}:{PAGE}/"), WIDE);
         shows(browser, BANNER, "HEALTHY");
         standin(bed, 0, &format!("move {address} web2"));
         shows(browser, "document.body.innerText", "web2 answers here instead of web1");
 
-        browser.call("Page.navigate", json!({ "url": format!("http://{}/", port_of(2, PAGE)) }));
+        browser.go_to(&format!("http://{}/", port_of(2, PAGE)));
         shows(browser, "document.getElementById('source').textContent", "web3");
         bed.pause(2, true).unwrap();
         turns_grey(browser);
@@ -146,7 +148,7 @@ fn slow_a_hung_host_a_replayed_answer_and_a_dead_script_turn_grey_and_a_moved_ad
 
         browser.evaluate("{ const old = JSON.stringify(latest.page); window.real = fetch; fetch = async () => new Response(old) }");
         turns_grey(browser);
-        browser.evaluate("fetch = real");
+        browser.evaluate("{ fetch = real }");
         shows(browser, BANNER, "HEALTHY");
 
         browser.evaluate("for (let timer = 0; timer < 99; timer++) clearInterval(timer)");
@@ -161,7 +163,7 @@ fn slow_the_page_follows_moves_an_outage_a_lost_quorum_and_its_own_death() {
     let Some(bed) = &mut start("page-story", "") else { return };
     let space = bed.space("client");
     on_client(&space, || {
-        let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)));
+        let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)), WIDE);
         let pause = || sleep(Duration::from_secs(8));
         pause();
         shell(bed, 0, "touch /run/no-nginx");
@@ -211,7 +213,7 @@ fn slow_the_time_in_which_all_hosts_were_off_is_unknown_and_their_downtime_a_low
         bed.start_all().unwrap();
         wait_until_healthy(bed, &ALL);
 
-        let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)));
+        let browser = &mut Browser::open(&format!("http://{}/", port_of(1, PAGE)), WIDE);
         shows(browser, "document.body.innerText", "no node observed that time");
         wait(LIMIT, || ALL.into_iter().all(has_history), || get_json(0, "/page.json").to_string());
         wait_for_one_history();

@@ -1,6 +1,5 @@
 //! `status-page` and `holder-endpoint` on real daemons, as clients on the public network see them.
 
-mod browser;
 mod holder;
 mod in_browser;
 mod load;
