@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hyper::StatusCode;
+use hyper::{StatusCode, Uri};
 use standin_cluster::{Cluster, Fact, HolderAnswer};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::watch;
@@ -147,8 +147,8 @@ impl Site for Shared {
     /// HAProxy's checks use OPTIONS by default.
     const METHODS: &'static str = "GET, HEAD, OPTIONS";
 
-    async fn respond(&self, path: &str) -> Option<http::Response> {
-        let address = parse_address(path.strip_prefix("/holder/")?)?;
+    async fn respond(&self, uri: &Uri) -> Option<http::Response> {
+        let address = parse_address(uri.path().strip_prefix("/holder/")?)?;
         let table = Arc::clone(&self.table.borrow());
         let (status, word) = table.verdict(address).unwrap_or((StatusCode::NOT_FOUND, "unknown\n"));
         Some(http::text(status, word))

@@ -23,7 +23,7 @@ use hyper::header::{
 };
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -78,8 +78,8 @@ pub(crate) trait Site: Send + Sync + 'static {
     /// Whether it refuses requests for [other host names](host_header) while it listens on loopback.
     const CHECKS_HOST: bool = false;
 
-    /// The answer to a request for a path; none if there is no such page.
-    fn respond(&self, path: &str) -> impl Future<Output = Option<Response>>;
+    /// The answer to a request; none if there is no such page.
+    fn respond(&self, uri: &Uri) -> impl Future<Output = Option<Response>>;
 
     /// Learns after each attempt why it cannot listen, or that nothing is wrong.
     fn listen_attempted(&self, _failure: Option<String>) {}
@@ -221,7 +221,7 @@ async fn answer<S: Site>(
     let mut response = if checks_host && names_other_host(&request) {
         text(StatusCode::FORBIDDEN, host_header::REFUSAL)
     } else {
-        match site.respond(request.uri().path()).await {
+        match site.respond(request.uri()).await {
             None => refusal(StatusCode::NOT_FOUND),
             Some(response) if is_allowed => response,
             Some(_) => refusal(StatusCode::METHOD_NOT_ALLOWED),

@@ -28,8 +28,8 @@ impl<const WITHIN_MS: u64> Site for Hello<WITHIN_MS> {
     };
     const CHECKS_HOST: bool = true;
 
-    async fn respond(&self, path: &str) -> Option<Response> {
-        match path {
+    async fn respond(&self, uri: &Uri) -> Option<Response> {
+        match uri.path() {
             "/hello" => Some(text(StatusCode::OK, "hello")),
             "/long" => Some(text(StatusCode::OK, "a".repeat(LONG_ANSWER))),
             _ => None,

@@ -14,8 +14,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use hyper::StatusCode;
 use hyper::body::Bytes;
+use hyper::{StatusCode, Uri};
 use standin_cluster::HostName;
 use tokio::sync::watch;
 
@@ -90,9 +90,9 @@ impl Site for Shared {
     };
     const IS_DUAL_STACK: bool = false;
 
-    async fn respond(&self, path: &str) -> Option<http::Response> {
+    async fn respond(&self, uri: &Uri) -> Option<http::Response> {
         const TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
-        (path == Self::PATH).then(|| http::response(StatusCode::OK, TYPE, Bytes::from(self.page())))
+        (uri.path() == Self::PATH).then(|| http::response(StatusCode::OK, TYPE, Bytes::from(self.page())))
     }
 }
 

@@ -13,8 +13,11 @@ use crate::runtime::http::{self, Response};
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = concat!(
     include_str!("elements.js"),
+    include_str!("view.js"),
     include_str!("timeline.js"),
+    include_str!("lists.js"),
     include_str!("draw.js"),
+    include_str!("input.js"),
     include_str!("poll.js")
 );
 

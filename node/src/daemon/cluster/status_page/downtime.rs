@@ -44,12 +44,14 @@ pub(super) struct Total {
     pub(super) downtime: TotalDowntime,
     /// At least a part of the period has been observed.
     is_seen: bool,
+    /// The period has a move whose downtime has no upper bound, so the total has none either.
+    has_unmeasured_move: bool,
 }
 
 impl Total {
     /// The totals in the [`PERIODS`]. `complete_since` is that of the account.
     pub(super) fn of_periods(
-        Timeline { spans, is_whole, .. }: &Timeline,
+        Timeline { spans, is_whole, last_unmeasured, .. }: &Timeline,
         complete_since: Option<UnixMicros>,
         now: UnixMicros,
     ) -> [Self; PERIODS.len()] {
@@ -57,11 +59,12 @@ impl Total {
         let beginning = complete_since.map_or(first, |since| since.min(first));
         PERIODS.map(|minutes| {
             let start = if minutes == 0 { beginning } else { before(now, Duration::from_secs(minutes * 60)) };
-            Self::new(spans, if *is_whole { start.max(first)..now } else { start..now })
+            let period = if *is_whole { start.max(first)..now } else { start..now };
+            Self::new(spans, period, *last_unmeasured)
         })
     }
 
-    fn new(spans: &[AddressSpan], period: Range<UnixMicros>) -> Self {
+    fn new(spans: &[AddressSpan], period: Range<UnixMicros>, last_unmeasured: Option<UnixMicros>) -> Self {
         let mut observed = 0;
         let mut at_least = 0;
         let mut at_most = 0;
@@ -81,7 +84,8 @@ impl Total {
             at_most: Duration(at_most),
             unobserved: Duration(period.end.0.abs_diff(period.start.0).saturating_sub(observed)),
         };
-        Self { downtime, is_seen: observed > 0 }
+        let has_unmeasured_move = last_unmeasured.is_some_and(|time| time >= period.start);
+        Self { downtime, is_seen: observed > 0, has_unmeasured_move }
     }
 
     /// Widens the bounds, so that they hold for the addresses of another total too.
@@ -90,11 +94,14 @@ impl Total {
         self.downtime.at_most = self.downtime.at_most.max(other.downtime.at_most);
         self.downtime.unobserved = self.downtime.unobserved.max(other.downtime.unobserved);
         self.is_seen &= other.is_seen;
+        self.has_unmeasured_move |= other.has_unmeasured_move;
     }
 
     pub(super) fn figure(self) -> Figure {
-        if !self.is_seen {
+        if !self.is_seen || (self.has_unmeasured_move && self.downtime.at_least == Duration::ZERO) {
             Figure::Unknown
+        } else if self.has_unmeasured_move {
+            Figure::AtLeast(self.downtime.at_least.as_micros())
         } else if self.downtime.at_most > Duration::ZERO {
             self.downtime.summary().into()
         } else if self.downtime.unobserved > Duration::ZERO {

@@ -20,7 +20,7 @@ const byId = (id) => document.getElementById(id);
 function element(tag, classes, ...children) {
   const node = document.createElement(tag);
   if (classes) node.className = classes;
-  node.append(...children.flat().filter(Boolean));
+  for (const child of children.flat()) if (child) node.append(child);
   return node;
 }
 
@@ -30,15 +30,20 @@ function element(tag, classes, ...children) {
  * @param {(Node | string)[]} children
  */
 function update(parent, children) {
+  const old = [...parent.childNodes];
   children.forEach((child, at) => {
     const wanted = typeof child === "string" ? document.createTextNode(child) : child;
-    const present = parent.childNodes[at];
+    const present = old[at];
     if (!present) parent.appendChild(wanted);
+    else if (present.isEqualNode(wanted)) return;
     else if (present.cloneNode().isEqualNode(wanted.cloneNode())) update(present, [...wanted.childNodes]);
     else present.replaceWith(wanted);
   });
-  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+  for (const surplus of old.slice(children.length)) surplus.remove();
 }
+
+/** Such as "1 node" or "2 nodes". */
+const counted = (count, one, several) => `${count} ${count === 1 ? one : several}`;
 
 /** @param {string} text A sentence in which commands stand between backticks. */
 function sentence(text) {
@@ -55,13 +60,17 @@ function inColourOf(node, host) {
   return node;
 }
 
-/** @param {Host} host */
-const hostName = (host) => inColourOf(element("span", "host", host.name), host);
+/** @param {string} text Names or an address. If it is long, it wraps after its dots and colons, and not within a number. */
+function breakable(text) {
+  return text.length <= 16 ? [text] : text.match(/[^.:]+[.:]*|[.:]+/g).flatMap((part) => [element("wbr", ""), part]).slice(1);
+}
 
-/** @param {number} length In whole units, such as "4 min". */
-function roughly(length) {
-  const [unit, name] = [[DAY, "d"], [HOUR, "h"], [MINUTE, "min"]].find(([unit]) => length >= 2 * unit) ?? [SECOND, "s"];
-  return `${Math.max(0, Math.floor(length / unit))} ${name}`;
+/** @param {Host} host */
+const hostName = (host) => inColourOf(element("span", "host", breakable(host.name)), host);
+
+/** @param {number} length How long something has lasted so far, such as "7 s" or "2 h 59 min". */
+function elapsed(length) {
+  return length < 2 * MINUTE ? `${Math.max(0, Math.floor(length / SECOND))} s` : duration(length, Math.floor);
 }
 
 /**

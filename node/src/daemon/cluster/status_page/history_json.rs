@@ -1,29 +1,23 @@
-//! The parts of `/page.json` that word the cluster's [`Account`].
+//! The timelines and downtimes of `/page.json`, and the form of its times and hosts.
 
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
-use standin_cluster::{
-    Account, AccountEvent, AddressSpan, CauseNode, EventDowntime, SpanState, Status, UnixMicros, summarise,
-};
+use standin_cluster::{AddressSpan, SpanState, Status, UnixMicros};
 
 use super::downtime::{Figure, PERIODS, Total};
 use super::timeline::is_one_outage;
-use super::{rows, viewer};
-use crate::config::words::joined;
-
-const MOVES_SHOWN: usize = 20;
 
 /// A time as the browser takes it.
 pub(super) const fn millis(time: UnixMicros) -> i64 {
     time.0 / 1_000
 }
 
-/// A host's name, and the number that chooses its colour. One that has left the cluster has only its address.
+/// A node's number, under which the browser finds its name. A host that has left the cluster has only its address.
 pub(super) fn host(status: &Status, host: IpAddr) -> Value {
     match status.nodes.iter().find(|node| node.address == host) {
-        Some(node) => json!({ "name": rows::name(status, node.number), "number": node.number }),
-        None => json!({ "name": host }),
+        Some(node) => json!(node.number),
+        None => json!(host),
     }
 }
 
@@ -76,57 +70,4 @@ pub(super) fn totals(totals: &[Total; PERIODS.len()]) -> Value {
         (minutes.to_string(), json!({ "downtime": total.figure(), "unobserved": unobserved }))
     });
     Value::Object(periods.collect())
-}
-
-/// The newest first.
-pub(super) fn moves(status: &Status, account: &Account) -> Value {
-    let listed = account.events().iter().rev().filter(|event| !is_first_placement(event));
-    listed.take(MOVES_SHOWN).map(|event| one_move(status, event)).collect()
-}
-
-fn is_first_placement(event: &AccountEvent) -> bool {
-    event.from.is_none()
-        && event.to.is_some()
-        && event.downtime == EventDowntime::Unknown
-        && event.unobserved.is_none()
-}
-
-fn one_move(status: &Status, event: &AccountEvent) -> Value {
-    let addresses = if event.addresses.len() > 2 {
-        summarise(event.addresses.iter())
-    } else {
-        Some(joined(event.addresses.iter(), ", "))
-    };
-
-    let author = name(status, event.author);
-    let name_node = |node: &CauseNode| match node {
-        CauseNode::Host { name: Some(name), .. } => name.clone(),
-        CauseNode::Host { address, name: None } => name(status, *address),
-        CauseNode::Unlisted { .. } => node.to_string(),
-    };
-
-    // Nothing ends the outage of an address that has been removed from the configuration.
-    let is_unserved = event.downtime == EventDowntime::Ongoing;
-    let is_removed =
-        is_unserved && !status.addresses.iter().any(|known| event.addresses.contains(known.address));
-    let downtime = if is_removed { Figure::Unknown } else { event.downtime.into() };
-
-    json!({
-        "time": millis(event.began),
-        "is_found": event.is_found,
-        "addresses": addresses,
-        "from": event.from.map(|from| host(status, from)),
-        "to": event.to.map(|to| host(status, to)),
-        "why": event.cause.withheld().describe_naming(viewer(), &name_node, &author),
-        "is_unserved": is_unserved,
-        "downtime": downtime,
-        "is_of_several": event.addresses.len() > 1,
-        "unobserved": event.unobserved.as_ref().map(|time| [millis(time.start), millis(time.end)]),
-        "is_local": event.is_local,
-    })
-}
-
-fn name(status: &Status, host: IpAddr) -> String {
-    let node = status.nodes.iter().find(|node| node.address == host);
-    node.map_or_else(|| host.to_string(), |node| rows::name(status, node.number))
 }

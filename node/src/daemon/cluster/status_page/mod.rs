@@ -1,32 +1,41 @@
 //! `status-page`: the cluster in a browser, and as `/status.json`.
 //!
 //! The server asks the driver for a copy of the status when a client needs one, so a page without viewers costs nothing. It
-//! words that copy once for all viewers, for [`Audience::Page`], which sees no output, commands or paths. The browser only draws,
-//! and notices by itself when the answers stop.
+//! words that copy for [`Audience::Page`], which sees no output, commands or paths, and once for all viewers of the same view.
+//! The server also searches, so a viewer gets only what is on the screen. The browser only draws, and notices by itself when the
+//! answers stop.
 //!
 //! The past is the cluster's [`Account`](standin_cluster::Account), as in `standin why`. The server derives it when a client asks.
 //!
 //! | module | job |
 //! |---|---|
 //! | `site` | the routes, and how old their data may be |
+//! | `view`, `answers` | what a viewer looks at, and what different views may cost |
+//! | `pattern`, `search` | what a search means, and what it finds |
 //! | `past`, `sight` | the account, and whether this node can confirm that its last state still holds |
-//! | `stable_json`, `page_json`, `history_json` | the bodies of `/status.json` and `/page.json` |
+//! | `stable_json`, `page_json`, `history_json`, `moves_json`, `address_list` | the bodies of `/status.json` and `/page.json` |
 //! | `rows`, `row_history`, `timeline`, `downtime` | the page's table of addresses |
 //! | `document` | the page itself, from the HTML, CSS and JavaScript files here |
 
+mod address_list;
+mod answers;
 mod document;
 mod downtime;
 mod history_json;
+mod moves_json;
 mod page_json;
 mod past;
+mod pattern;
 mod row_history;
 mod rows;
+mod search;
 mod sight;
 mod site;
 mod stable_json;
 #[cfg(test)]
 mod tests;
 mod timeline;
+mod view;
 
 use std::net::SocketAddr;
 use std::time::{SystemTime, UNIX_EPOCH};

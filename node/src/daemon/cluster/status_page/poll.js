@@ -7,11 +7,13 @@ const FRESH_FOR = 6 * SECOND;
 const REQUEST_TIMEOUT = 3 * SECOND;
 /** Without the credentials that the page's URL may have, which `fetch` refuses. */
 const DATA_URL = new URL("page.json", location.origin + location.pathname);
+const REFUSALS = { 429: "the daemon is busy with other searches", 503: "the daemon is starting, or it hangs" };
 
-/** The last new answer, and when it was requested. */
+/** The last answer, its view and query, and the `Copy` from which it was made. */
 let latest = null;
-/** The highest sequence number that each daemon has sent. */
-const sequences = new Map();
+/** @typedef {{sequence: number, age: number, asked: {steady: number, wall: number}}} Copy A copy of the status, and its first request. */
+/** The newest copy that each daemon has sent. */
+const copies = new Map();
 /** Why the last request has brought nothing new. */
 let failure = "no answer yet";
 let isAsking = false;
@@ -22,45 +24,71 @@ const readClocks = () => ({ steady: performance.now(), wall: Date.now() });
 /** The age of the latest data. It never compares the clocks of two machines. */
 function age() {
   const now = readClocks();
-  return latest.page.age_ms + Math.max(now.steady - latest.asked.steady, now.wall - latest.asked.wall);
+  const { copy } = latest;
+  return copy.age + Math.max(now.steady - copy.asked.steady, now.wall - copy.asked.wall);
+}
+
+/** Whether the latest answer is that for the present view. */
+const isViewDrawn = () => latest?.query === queryOf(currentView());
+
+/** Shows the view after a change: at once what the latest answer allows, and the rest when the daemon has answered. */
+function refresh() {
+  if (latest) draw(latest.page, latest.view);
+  showFreshness();
+  if (!isViewDrawn()) poll();
 }
 
 async function poll() {
   if (isAsking || document.hidden) return;
   isAsking = true;
+  const view = currentView();
+  const query = queryOf(view);
   const asked = readClocks();
   try {
-    const response = await fetch(DATA_URL, { cache: "no-store", signal: AbortSignal.timeout(REQUEST_TIMEOUT) });
-    if (response.ok) accept(await response.json(), asked);
-    else failure = response.status === 503 ? "the daemon is starting, or it hangs" : `the server answers ${response.status}`;
+    const options = { cache: "no-store", signal: AbortSignal.timeout(REQUEST_TIMEOUT) };
+    const response = await fetch(query ? `${DATA_URL}?${query}` : DATA_URL, options);
+    if (response.ok) accept({ page: await response.json(), view, query }, asked);
+    else failure = REFUSALS[response.status] ?? `the server answers ${response.status}`;
   } catch (error) {
-    const isSilent = error.name === "TimeoutError" || /fetch|load|network/i.test(error.message);
-    failure = isSilent ? "the host does not answer" : "its answer cannot be read";
+    failure = describeError(error);
   }
   isAsking = false;
+
+  if (query !== queryOf(currentView())) poll();
+  else if (!isViewDrawn()) update(byId("found"), [`Not updated: ${failure}.`]);
+  else chooseOnlyMatch();
   showFreshness();
 }
 
-function accept(page, asked) {
-  const daemon = `${page.source.address} ${page.source.started}`;
+/** A browser does not reveal whether a connection was refused, so a dead daemon cannot be told from a dead host. */
+function describeError(error) {
+  if (error.name === "TimeoutError") return "the daemon does not answer: it hangs, or its host cannot be reached";
+  if (/fetch|load|network/i.test(error.message)) return "the daemon does not answer: it has stopped, or its host cannot be reached";
+  return "its answer cannot be read";
+}
+
+function accept(answer, asked) {
+  const { page } = answer;
   if (page.document !== document.documentElement.dataset.version) {
     failure = "the daemon has another version of this page";
     // Not at once, since a balancer may alternate between two versions.
     if (performance.now() > FRESH_FOR) location.reload();
     return;
   }
-  if (page.sequence <= (sequences.get(daemon) ?? 0)) {
-    failure = "the answers are repeats of an old one";
-    return;
-  }
-  draw(page);
+
+  // Another view may be made from the same copy, which does not make that copy any younger.
+  const daemon = `${page.source.address} ${page.source.started}`;
+  const isNew = page.sequence > (copies.get(daemon)?.sequence ?? 0);
+  if (isNew) copies.set(daemon, { sequence: page.sequence, age: page.age_ms, asked });
+  failure = isNew ? "this page was not updated" : "the answers are repeats of an old one";
+  if (page.sequence < copies.get(daemon).sequence) return;
+
+  draw(page, answer.view);
   if (latest && latest.page.source.address !== page.source.address) {
     const [before, after] = [latest.page, page].map((one) => one.source.name);
     update(byId("switched"), [`Since ${moment(page.now, page.now)}, ${after} answers here instead of ${before}. All of this page is now its view.`]);
   }
-  sequences.set(daemon, page.sequence);
-  latest = { page, asked };
-  failure = "this page was not updated";
+  latest = { ...answer, copy: copies.get(daemon) };
   restartColour();
 }
 
@@ -79,21 +107,17 @@ function showFreshness() {
   byId("verdict").setAttribute("aria-hidden", String(!isFresh));
   byId("no-data").setAttribute("aria-hidden", String(isFresh));
   // A hidden tab does not poll, so it knows no verdict.
-  const label = isFresh ? latest.page.verdict.label : "NO DATA";
-  document.title = document.hidden ? "Standin" : `${label} · Standin`;
+  const label = !document.hidden && (isFresh ? latest.page.verdict.label : "NO DATA");
+  const subject = (currentView().address && latest?.page.chosen) || latest?.page.title;
+  const title = [label, subject, latest?.page.source.name, "Standin"].filter(Boolean).join(" · ");
+  if (document.title !== title) document.title = title;
+  byId("cluster").setAttribute("aria-busy", String(!isViewDrawn()));
   // This text must also be true if the script dies now.
   const reason = isFresh ? "this page is out of date." : `${failure}.${latest ? " What follows is out of date." : ""}`;
   update(byId("no-data-reason"), [reason]);
-  if (latest) update(byId("source"), [`as seen by ${latest.page.source.name}, ${roughly(age())} ago`]);
+  if (latest) update(byId("source"), [`as seen by ${latest.page.source.name}, ${elapsed(age())} ago`]);
 }
 
-for (const button of byId("ranges").children) {
-  button.addEventListener("click", () => {
-    for (const other of byId("ranges").children) other.setAttribute("aria-pressed", String(other === button));
-    drawAddresses(latest.page);
-  });
-}
-byId("search").addEventListener("input", () => drawAddresses(latest.page));
 document.addEventListener("visibilitychange", () => {
   showFreshness();
   poll();

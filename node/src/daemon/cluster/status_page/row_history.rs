@@ -57,7 +57,8 @@ impl RowHistory {
         }
         worse.since = worse.since.zip(better.since).map(|(first, second)| Since {
             time: first.time.max(second.time),
-            at_least: first.at_least || second.at_least,
+            certain: first.certain.max(second.certain),
+            at_least: first.at_least || second.at_least || first.certain != second.certain,
         });
         worse
     }

@@ -6,24 +6,46 @@ use std::net::IpAddr;
 use standin_cluster::{AddressStatus, NodeStatus, Problem, RouterState, ServiceState, Status};
 
 use super::past::Past;
+use super::search::Found;
 use super::timeline::Present;
 use super::viewer;
 use crate::config::words::joined;
 use crate::report::{Tone, nodes};
 
-/// The browser shows so many rows. With more, addresses that differ only in their description share a row too.
+/// A page has so many rows. With more, addresses that differ only in their description share a row too.
 pub(super) const SHOWN: usize = 50;
 
 /// By node, the addresses that have failed a drill there, with their groups.
 type FailedDrills = BTreeMap<u32, BTreeSet<IpAddr>>;
 
-pub(super) struct Row {
-    pub(super) addresses: Vec<IpAddr>,
-    pub(super) state: State,
+/// All addresses of one copy of the status. Each search makes its own rows of them.
+#[derive(Debug)]
+pub(super) struct Table {
+    /// In the order of their addresses.
+    members: Vec<Member>,
+    /// The different states.
+    states: Vec<State>,
 }
 
-/// What a row says, apart from its history. The worst sorts first.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
+struct Member {
+    address: IpAddr,
+    /// See [`Past::story_of`].
+    story: Option<usize>,
+    /// An index into the table's states.
+    state: usize,
+    group: Option<String>,
+    description: String,
+}
+
+pub(super) struct Row<'a> {
+    /// Never empty.
+    members: Vec<&'a Member>,
+    pub(super) state: &'a State,
+}
+
+/// What a row says, apart from its history and its description.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct State {
     pub(super) tone: Tone,
     pub(super) present: Present,
@@ -33,36 +55,91 @@ pub(super) struct State {
     pub(super) standbys: Vec<u32>,
     /// Why each other node cannot.
     pub(super) obstacles: Vec<(u32, String)>,
-    /// Its group, and what it requires.
-    pub(super) description: String,
 }
 
-/// The worst first, and otherwise in the order of their addresses.
-pub(super) fn rows(status: &Status, past: &Past) -> Vec<Row> {
-    let groups = eligible_for_groups(status);
-    let drills: FailedDrills =
-        status.nodes.iter().map(|node| (node.number, status.addresses_with_failed_drill(node))).collect();
-    let mut states: Vec<_> =
-        status.addresses.iter().map(|one| (one.address, state(status, one, &groups, &drills))).collect();
-    let merge = |states: &[(IpAddr, State)]| {
-        let mut rows = BTreeMap::<_, Vec<usize>>::new();
-        for (at, (address, state)) in states.iter().enumerate() {
-            rows.entry((past.story_of(*address), state)).or_default().push(at);
+impl Table {
+    pub(super) fn new(status: &Status, past: &Past) -> Self {
+        let groups = eligible_for_groups(status);
+        let drills: FailedDrills =
+            status.nodes.iter().map(|node| (node.number, status.addresses_with_failed_drill(node))).collect();
+
+        let mut table = Self { members: Vec::new(), states: Vec::new() };
+        let mut indices = BTreeMap::new();
+        for known in &status.addresses {
+            let index = indices.entry(state(status, known, &groups, &drills)).or_insert_with_key(|state| {
+                table.states.push(state.clone());
+                table.states.len() - 1
+            });
+            table.members.push(Member {
+                address: known.address,
+                story: past.story_of(known.address),
+                state: *index,
+                group: known.group.clone(),
+                description: description(known),
+            });
         }
-        Vec::from_iter(rows.into_values())
-    };
-    let mut merged = merge(&states);
-    if merged.len() > SHOWN {
-        states.iter_mut().for_each(|(_, state)| state.description.clear());
-        merged = merge(&states);
+        table
     }
-    let row = |members: Vec<usize>| {
-        let state = states[members[0]].1.clone();
-        Row { addresses: members.into_iter().map(|at| states[at].0).collect(), state }
-    };
-    let mut rows: Vec<_> = merged.into_iter().map(row).collect();
-    rows.sort_by_key(|row| (row.state.tone, row.addresses[0]));
-    rows
+
+    /// The rows of the found addresses and of those that the found nodes hold, or of all without a search. The worst comes
+    /// first, and the others are in the order of their addresses.
+    pub(super) fn rows(&self, found: Option<&Found>) -> Vec<Row<'_>> {
+        let mut alike = BTreeMap::<_, Vec<&Member>>::new();
+        for member in self.members.iter().filter(|member| found.is_none_or(|found| self.is_in(member, found)))
+        {
+            alike.entry((member.story, member.state)).or_default().push(member);
+        }
+
+        let merged = Vec::from_iter(alike.into_values());
+        let row_members = split_by_description(&merged).unwrap_or(merged);
+        let mut rows: Vec<Row<'_>> = row_members
+            .into_iter()
+            .map(|members| Row { state: &self.states[members[0].state], members })
+            .collect();
+        rows.sort_by_key(|row| (row.state.tone, row.members[0].address));
+        rows
+    }
+
+    fn is_in(&self, member: &Member, found: &Found) -> bool {
+        let holder = self.states[member.state].present.holder();
+        holder.is_some_and(|holder| found.nodes.contains(&holder))
+            || found.addresses.contains(&member.address)
+    }
+}
+
+/// None if that would make more rows than a page has.
+fn split_by_description<'a>(rows: &[Vec<&'a Member>]) -> Option<Vec<Vec<&'a Member>>> {
+    let mut split = BTreeMap::<_, Vec<&Member>>::new();
+    for (row, members) in rows.iter().enumerate() {
+        for member in members {
+            split.entry((row, &member.description)).or_default().push(*member);
+            if split.len() > SHOWN {
+                return None;
+            }
+        }
+    }
+    Some(split.into_values().collect())
+}
+
+impl Row<'_> {
+    pub(super) fn addresses(&self) -> impl ExactSizeIterator<Item = IpAddr> {
+        self.members.iter().map(|member| member.address)
+    }
+
+    /// That of its addresses. If they differ in it, the number of their groups, or nothing.
+    pub(super) fn description(&self) -> String {
+        let first = &self.members[0].description;
+        if self.members.iter().all(|member| member.description == *first) {
+            return first.clone();
+        }
+
+        let groups: Option<BTreeSet<&String>> =
+            self.members.iter().map(|member| member.group.as_ref()).collect();
+        match groups.map_or(0, |groups| groups.len()) {
+            0 | 1 => String::new(),
+            count => format!("in {count} groups"),
+        }
+    }
 }
 
 /// The nodes that could serve all addresses of each group. An address that no node offers does not hold the others back.
@@ -107,6 +184,9 @@ fn state(
             standbys.push(node.number);
         }
     }
+    // The page may show only the first few, so those that the configuration intends come last.
+    obstacles.sort_by_key(|(node, _)| !one.permits(*node));
+
     let problem = problem(status, one);
     let lacks_standby =
         standbys.is_empty() && !one.follows_role && obstacles.iter().any(|(node, _)| one.permits(*node));
@@ -117,7 +197,7 @@ fn state(
         Present::Served(_) if problem.is_none() && !lacks_standby => Tone::Good,
         Present::Served(_) | Present::Unknown => Tone::Warning,
     };
-    State { tone, present, problem, standbys, obstacles, description: description(one) }
+    State { tone, present, problem, standbys, obstacles }
 }
 
 fn problem(status: &Status, one: &AddressStatus) -> Option<String> {
@@ -167,7 +247,8 @@ fn obstacle(status: &Status, one: &AddressStatus, node: &NodeStatus, drills: &Fa
     }
 }
 
-fn description(one: &AddressStatus) -> String {
+/// Its group, and what it requires.
+pub(super) fn description(one: &AddressStatus) -> String {
     let own = one.services.iter().filter(|it| Some(it.node) == one.node).map(|it| &it.name);
     let required = joined(one.checks.iter().chain(own), ", ");
     let parts = [

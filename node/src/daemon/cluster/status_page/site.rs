@@ -3,15 +3,18 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use hyper::StatusCode;
 use hyper::body::{Buf as _, Bytes};
-use serde_json::Value;
-use tokio::sync::{mpsc, oneshot};
+use hyper::{StatusCode, Uri};
+use serde_json::json;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::answers::{self, Answers};
+use super::page_json::Page;
 use super::past::{Past, PastCache};
 use super::sight::Seen;
-use super::{Snapshot, document, page_json, stable_json};
+use super::view::{QUERY_BYTES_MAX, View};
+use super::{Snapshot, document, stable_json};
 use crate::clock::steady_now;
 use crate::daemon::cluster::history_store::HistoryView;
 use crate::os::mutex::lock;
@@ -34,6 +37,8 @@ pub(super) struct Pages {
     /// Held by the one client that asks the driver on behalf of all.
     asking: tokio::sync::Mutex<PastCache>,
     latest: Mutex<Option<Arc<Content>>>,
+    /// What is left of [`answers::BYTES_MAX`].
+    memory: Arc<Semaphore>,
 }
 
 /// A copy of the status, and its bodies once a client has asked for them.
@@ -41,19 +46,51 @@ pub(super) struct Pages {
 struct Content {
     snapshot: Snapshot,
     past: Arc<Past>,
-    page: OnceLock<Bytes>,
+    page: OnceLock<Page>,
+    default_view: OnceLock<Bytes>,
+    other_views: Mutex<Answers>,
     stable: OnceLock<Bytes>,
 }
 
 impl Content {
+    fn new(snapshot: Snapshot, past: Arc<Past>) -> Self {
+        Self {
+            snapshot,
+            past,
+            page: OnceLock::new(),
+            default_view: OnceLock::new(),
+            other_views: Mutex::default(),
+            stable: OnceLock::new(),
+        }
+    }
+
     fn age(&self) -> Duration {
         Duration::from_micros(steady_now().saturating_sub(self.snapshot.taken))
+    }
+
+    fn stable_body(&self) -> Bytes {
+        self.stable
+            .get_or_init(|| format!("{}\n", stable_json::build(&self.snapshot, &self.past)).into())
+            .clone()
+    }
+
+    /// None if other views have used up what they may cost. That never affects the default view.
+    fn page_body(&self, view: &View, memory: &Arc<Semaphore>) -> Option<Bytes> {
+        let page = self.page.get_or_init(|| Page::new(&self.snapshot, &self.past));
+        let build = || format!("{}\n", page.answer(&self.snapshot, &self.past, view));
+
+        if *view == View::default() {
+            Some(self.default_view.get_or_init(|| build().into()).clone())
+        } else {
+            lock(&self.other_views).get(view, memory, build)
+        }
     }
 }
 
 impl Pages {
     pub(super) fn new(driver: mpsc::Sender<oneshot::Sender<Snapshot>>, history: HistoryView) -> Self {
-        Self { driver, history, asking: tokio::sync::Mutex::default(), latest: Mutex::default() }
+        let memory = Arc::new(Semaphore::new(answers::BYTES_MAX));
+        Self { driver, history, asking: tokio::sync::Mutex::default(), latest: Mutex::default(), memory }
     }
 
     fn younger_than(&self, limit: Duration) -> Option<Arc<Content>> {
@@ -75,28 +112,38 @@ impl Pages {
                 snapshot.seen = Seen::Never;
             }
 
-            *lock(&self.latest) =
-                Some(Arc::new(Content { snapshot, past, page: OnceLock::new(), stable: OnceLock::new() }));
+            *lock(&self.latest) = Some(Arc::new(Content::new(snapshot, past)));
         }
         Some(())
     }
 
-    async fn json(
-        &self,
-        cache: fn(&Content) -> &OnceLock<Bytes>,
-        build: fn(&Snapshot, &Past) -> Value,
-    ) -> Response {
+    async fn page_json(&self, query: &str) -> Response {
+        if query.len() > QUERY_BYTES_MAX {
+            return error(StatusCode::URI_TOO_LONG, &format!("the query exceeds {QUERY_BYTES_MAX} bytes"));
+        }
+
+        let view = View::parse(query);
+        self.json(|content| content.page_body(&view, &self.memory)).await
+    }
+
+    async fn json(&self, body: impl FnOnce(&Content) -> Option<Bytes>) -> Response {
         let _ = timeout(COPY_WITHIN, self.refresh()).await;
         let Some(content) = self.younger_than(AGE_MAX) else {
-            let body = r#"{"error":"the daemon has no current status: it is starting, or it hangs"}"#;
-            return http::response(StatusCode::SERVICE_UNAVAILABLE, JSON, body.as_bytes());
+            let reason = "the daemon has no current status: it is starting, or it hangs";
+            return error(StatusCode::SERVICE_UNAVAILABLE, reason);
         };
-        let object =
-            cache(&content).get_or_init(|| format!("{}\n", build(&content.snapshot, &content.past)).into());
+        let Some(object) = body(&content) else {
+            return error(StatusCode::TOO_MANY_REQUESTS, "the daemon is busy with other searches");
+        };
+
         // Only the age differs between clients, so it takes the place of the shared object's opening brace.
         let age = Bytes::from(format!("{{\"age_ms\":{},", content.age().as_millis()));
         http::response(StatusCode::OK, JSON, age.chain(object.slice(1..)))
     }
+}
+
+fn error(status: StatusCode, reason: &str) -> Response {
+    http::response(status, JSON, Bytes::from(json!({ "error": reason }).to_string()))
 }
 
 impl Site for Pages {
@@ -114,11 +161,11 @@ impl Site for Pages {
     const IS_BACKGROUND: bool = true;
     const CHECKS_HOST: bool = true;
 
-    async fn respond(&self, path: &str) -> Option<Response> {
-        match path {
+    async fn respond(&self, uri: &Uri) -> Option<Response> {
+        match uri.path() {
             "/" => Some(document::response()),
-            "/page.json" => Some(self.json(|content| &content.page, page_json::build).await),
-            "/status.json" => Some(self.json(|content| &content.stable, stable_json::build).await),
+            "/page.json" => Some(self.page_json(uri.query().unwrap_or_default()).await),
+            "/status.json" => Some(self.json(|content| Some(content.stable_body())).await),
             _ => None,
         }
     }

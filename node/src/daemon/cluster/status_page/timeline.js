@@ -10,7 +10,6 @@ const TICK_STEPS = [
   ...[1, 3, 6, 12].map((count) => count * HOUR),
   ...[1, 2, 7, 30, 90, 365].map((count) => count * DAY),
 ];
-const TICKS_MAX = 5;
 
 /**
  * @param {number} time
@@ -20,26 +19,17 @@ const percent = (time, period) => (100 * (time - period.from)) / (period.to - pe
 
 /** @param {Period} period */
 function axis(period) {
-  const step = TICK_STEPS.find((step) => (period.to - period.from) / step <= TICKS_MAX) ?? period.to - period.from;
+  // How many labels fit, and up to which percentage they stay clear of "now".
+  const [ticksMax, percentMax] = innerWidth < 1200 ? [3, 74] : [5, 84];
+  const step = TICK_STEPS.find((step) => (period.to - period.from) / step <= ticksMax) ?? period.to - period.from;
   const [start, end] = step < MINUTE ? [11, 19] : step < DAY ? [11, 16] : [5, 10];
   const ticks = [];
-  for (let time = Math.ceil(period.from / step) * step; percent(time, period) < 84; time += step) {
+  for (let time = Math.ceil(period.from / step) * step; percent(time, period) < percentMax; time += step) {
     const tick = element("span", "", dateAndTime(time).slice(start, end));
     tick.style.left = `${percent(time, period)}%`;
     if (percent(time, period) > 6) ticks.push(tick);
   }
   return element("div", "axis", ticks, element("span", "", "now"));
-}
-
-/**
- * The parts of the spans that lie in a period.
- * @param {Span[]} spans
- * @param {Period} period
- * @returns {Span[]}
- */
-function within(spans, period) {
-  const cut = (span) => ({ ...span, from: Math.max(span.from, period.from), to: Math.min(span.to, period.to) });
-  return spans.map(cut).filter((span) => span.from <= span.to);
 }
 
 /**
@@ -55,9 +45,9 @@ function describeSpan(span, now) {
     case "unknown":
       return `unknown ${period}`;
     case "omitted":
-      return `not drawn ${period}, but counted in the downtime: see standin why`;
+      return `not drawn ${period}, but counted in the downtime: choose the address to read it`;
     default:
-      return `${span.kind === "planned" ? "planned move" : "down"} at ${from}, downtime ${downtime(span.downtime)}`;
+      return `${span.kind === "planned" ? "planned move" : "down"} at ${from}, downtime ${downtime(span.downtime)}${span.to === now ? " so far" : ""}`;
   }
 }
 
@@ -68,12 +58,13 @@ function describeSpan(span, now) {
  * @param {?string} drawnFor The address whose times these are, if those of others in its row differ.
  */
 function timeline(spans, period, drawnFor) {
-  const bars = spans.map((span) => {
-    const width = percent(span.to, period) - percent(span.from, period);
+  const bars = spans.filter((span) => span.to >= period.from && span.from <= period.to).map((span) => {
+    const left = Math.max(0, percent(span.from, period));
+    const width = Math.min(100, percent(span.to, period)) - left;
     const label = span.kind === "omitted" ? "not drawn" : span.host?.name;
     const bar = element("span", span.kind, label && width > 2.2 * label.length && label);
     bar.title = (drawnFor ? `${drawnFor}: ` : "") + describeSpan(span, period.to);
-    bar.style.left = `${percent(span.from, period)}%`;
+    bar.style.left = `${left}%`;
     bar.style.width = `${width}%`;
     return span.host ? inColourOf(bar, span.host) : bar;
   });

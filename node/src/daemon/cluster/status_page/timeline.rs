@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::ops::Range;
 
-use standin_cluster::{Account, AddressSpan, SpanState, UnixMicros};
+use standin_cluster::{Account, AccountEvent, AddressSpan, EventDowntime, SpanState, UnixMicros};
 use standin_core::time::Duration;
 
 use super::Snapshot;
@@ -23,6 +23,13 @@ pub(super) enum Present {
 }
 
 impl Present {
+    pub(super) const fn holder(self) -> Option<IpAddr> {
+        match self {
+            Self::Served(host) | Self::Unavailable(host, _) => Some(host),
+            Self::Unserved | Self::Unknown => None,
+        }
+    }
+
     /// Whether the state in which the history ends still holds.
     fn confirms(self, state: SpanState) -> bool {
         match self {
@@ -37,7 +44,9 @@ impl Present {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Since {
     pub(super) time: UnixMicros,
-    /// Nobody has observed the time before, so the state may be older.
+    /// From when on that state is certain. It is later than `time` if an outage has only an upper bound.
+    pub(super) certain: UnixMicros,
+    /// The state may be older than `certain`.
     pub(super) at_least: bool,
 }
 
@@ -48,6 +57,8 @@ pub(super) struct Timeline {
     pub(super) since: Option<Since>,
     /// The spans begin with the address's first placement, so no time before them is missing.
     pub(super) is_whole: bool,
+    /// The last event whose downtime may be longer than its spans show, although no time around it is unobserved.
+    pub(super) last_unmeasured: Option<UnixMicros>,
 }
 
 impl Timeline {
@@ -56,7 +67,10 @@ impl Timeline {
         let first = account.events_of(address).next();
         let is_whole = account.complete_since().is_none()
             && first.is_some_and(|event| event.from.is_none() && !event.is_found);
-        let mut timeline = Self { spans: account.spans_of(address, now), since: None, is_whole };
+        let last_unmeasured = account.events_of(address).rev().find(|event| is_unmeasured(event));
+        let last_unmeasured = last_unmeasured.map(|event| event.ended.unwrap_or(event.began));
+        let mut timeline =
+            Self { spans: account.spans_of(address, now), since: None, is_whole, last_unmeasured };
 
         // Another node's clock may be ahead, and the spans then lack its latest events.
         let latest = account.events_of(address).next_back();
@@ -97,9 +111,15 @@ impl Timeline {
 
     fn start_of_last_state(&self) -> Option<Since> {
         let mut states = self.spans.chunk_by(is_one_outage).rev();
-        let time = states.next()?[0].time.start;
-        let at_least = states.next().map_or(!self.is_whole, |spans| spans[0].state == SpanState::Unobserved);
-        Some(Since { time, at_least })
+        let parts = states.next()?;
+        let time = parts[0].time.start;
+        let last_bound =
+            parts.iter().rfind(|part| matches!(part.state, SpanState::Down { at_most: true, .. }));
+        let certain = last_bound.map_or(time, |part| part.time.end);
+
+        let follows_gap =
+            states.next().map_or(!self.is_whole, |spans| spans[0].state == SpanState::Unobserved);
+        Some(Since { time, certain, at_least: follows_gap || certain > time })
     }
 
     /// The holder records such an outage only when it has ended.
@@ -132,6 +152,20 @@ impl Timeline {
             self.spans.push(AddressSpan { time, state });
         }
     }
+}
+
+/// Whether the addresses had no holder before, and so no downtime.
+pub(super) fn is_first_placement(event: &AccountEvent) -> bool {
+    event.from.is_none()
+        && event.to.is_some()
+        && event.downtime == EventDowntime::Unknown
+        && event.unobserved.is_none()
+}
+
+fn is_unmeasured(event: &AccountEvent) -> bool {
+    matches!(event.downtime, EventDowntime::Unknown | EventDowntime::AtLeast(_))
+        && event.from.is_some()
+        && event.unobserved.is_none()
 }
 
 /// Whether two spans that follow each other are parts of one outage, of which one may be only a bound.

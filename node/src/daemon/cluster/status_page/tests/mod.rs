@@ -1,5 +1,7 @@
 //! Timelines, downtimes, rows and what stays private, from made-up histories.
 
+mod views;
+
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -9,10 +11,13 @@ use standin_cluster::{
     AddressStatus, Attribution, Cause, CauseLabel, MissingService, MoveRecord, MoveStage, NodeStatus,
     ServiceOutage, SharedHistory,
 };
+use standin_core::rng::Rng;
 use standin_core::time::Duration;
 
+use super::page_json::Page;
 use super::past::{Past, PastCache};
 use super::timeline::{Present, Timeline};
+use super::view::View;
 use super::*;
 use crate::report::{OnDisk, findings};
 
@@ -114,8 +119,54 @@ impl Story {
     }
 
     fn page(&self) -> Value {
-        page_json::build(&snapshot(self.status()), &self.past())
+        self.view("")
     }
+
+    fn view(&self, query: &str) -> Value {
+        view_of(&snapshot(self.status()), &self.past(), query)
+    }
+}
+
+fn view_of(snapshot: &Snapshot, past: &Past, query: &str) -> Value {
+    Page::new(snapshot, past).answer(snapshot, past, &View::parse(query))
+}
+
+fn first_view(snapshot: &Snapshot, past: &Past) -> Value {
+    view_of(snapshot, past, "")
+}
+
+fn chosen_view(snapshot: &Snapshot, past: &Past) -> Value {
+    view_of(snapshot, past, &format!("address={ADDRESS}"))
+}
+
+fn search_view(snapshot: &Snapshot, past: &Past) -> Value {
+    view_of(snapshot, past, &format!("search={ADDRESS}"))
+}
+
+/// Pieces of addresses, links and their encodings, in any order.
+pub(super) fn odd_text(seed: u64) -> String {
+    const PIECES: [&str; 18] = [
+        "192.0.2.10",
+        "::",
+        "0",
+        "256",
+        "f",
+        ".",
+        ":",
+        "/",
+        "/999",
+        "[",
+        "]",
+        "%",
+        "%4",
+        "://",
+        " ",
+        "+",
+        "é",
+        "İ",
+    ];
+    let mut rng = Rng::new(seed, 0);
+    (0..rng.below(7)).map(|_| PIECES[rng.below(PIECES.len() as u64) as usize]).collect()
 }
 
 fn snapshot(status: Status) -> Snapshot {
@@ -179,7 +230,7 @@ fn each_period_has_its_own_total() {
 
 #[test]
 fn every_button_has_a_period() {
-    let buttons = include_str!("page.html").split("data-minutes=\"").skip(1);
+    let buttons = include_str!("../page.html").split("data-minutes=\"").skip(1);
 
     let minutes = buttons.map(|button| button.split('"').next().unwrap().parse::<u64>().unwrap());
     assert_eq!(Vec::from_iter(minutes), downtime::PERIODS);
@@ -235,7 +286,7 @@ fn lasting_outage() -> Story {
 
 #[test]
 fn the_outage_of_a_removed_address_is_not_ongoing() {
-    let page = page_json::build(&snapshot(three_nodes()), &lasting_outage().past());
+    let page = first_view(&snapshot(three_nodes()), &lasting_outage().past());
 
     assert_eq!(page["moves"][0]["downtime"]["kind"], "unknown");
 }
@@ -257,7 +308,7 @@ fn row_when(change: impl FnOnce(&mut Snapshot)) -> Value {
     let story = one_failover();
     let mut snapshot = snapshot(story.status());
     change(&mut snapshot);
-    page_json::build(&snapshot, &story.past())["rows"][0].take()
+    first_view(&snapshot, &story.past())["rows"][0].take()
 }
 
 #[test]
@@ -322,12 +373,43 @@ fn a_row_past_the_fiftieth_has_its_whole_downtime_and_marks_what_is_not_drawn() 
         story.fail_over(address(59), round % 2, 1_000 + 10 * u64::from(round), 2);
     }
 
+    let second_page = story.view("page=2");
+    let found = story.view(&format!("search={}", address(59)));
+
+    for row in [&second_page["rows"][9], &found["rows"][0]] {
+        assert_eq!(row["addresses"]["listed"], json!([address(59)]));
+        assert_eq!(*total(row), figure("exact", 300));
+        assert_eq!(spans(row)[..2], ["omitted 100-1510", "down 1510-1512"]);
+    }
+}
+
+#[test]
+fn a_move_without_a_measured_downtime_makes_the_total_a_lower_bound() {
+    let mut story = one_failover();
+    let unmeasured = story.failover(ADDRESS, 2, NOW - 1_000, Duration::ZERO);
+    story.record(vec![MoveRecord { downtime: None, ..unmeasured }]);
+
     let page = story.page();
 
-    let row = &page["rows"][59];
-    assert_eq!(row["addresses"], json!([address(59)]));
-    assert_eq!(*total(row), figure("exact", 300));
-    assert_eq!(spans(row)[..2], ["omitted 100-1510", "down 1510-1512"]);
+    let totals = &page["rows"][0]["totals"];
+    assert_eq!(page["moves"][0]["downtime"]["kind"], "unknown");
+    assert_eq!(totals["15"]["downtime"]["kind"], "none");
+    assert_eq!(totals["60"]["downtime"]["kind"], "unknown");
+    assert_eq!(totals["0"]["downtime"], figure("at_least", 2));
+}
+
+#[test]
+fn an_outage_that_may_have_begun_later_has_lasted_at_least_since_it_was_certain() {
+    let mut story = Story::begin([ADDRESS]);
+    let lost = MoveRecord { at_most: true, ..story.failover(ADDRESS, 0, NOW - 40, Duration::from_secs(2)) };
+    story.record(vec![MoveRecord { to: None, to_address: None, to_serial: None, downtime: None, ..lost }]);
+
+    let page = story.page();
+
+    let row = &page["rows"][0];
+    assert_eq!(*total(row), figure("at_most", 40));
+    assert_eq!(row["since"], 9_962_000);
+    assert_eq!(row["at_least"], true);
 }
 
 #[test]
@@ -358,14 +440,15 @@ fn thousands_of_addresses_share_a_few_rows_and_all_have_a_history() {
     status.addresses[4_999].node = None;
     let snapshot = snapshot(status);
 
-    let page = page_json::build(&snapshot, &story.past());
+    let page = first_view(&snapshot, &story.past());
     let stable = stable_json::build(&snapshot, &story.past());
 
-    let sizes = page["rows"].as_array().unwrap().iter().map(|row| row["addresses"].as_array().unwrap().len());
-    assert_eq!(Vec::from_iter(sizes), [1, 2_500, 2_499], "the worst comes first");
+    let more = page["rows"].as_array().unwrap().iter().map(|row| row["addresses"]["more"].clone());
+    assert_eq!(Vec::from_iter(more), [0, 2_497, 2_496], "the worst comes first");
+    assert_eq!(page["rows"][1]["description"], "in 2500 groups");
     assert_eq!(*total(&page["rows"][1]), json!({ "kind": "at_most", "micros": 900_000 }));
     assert_eq!(page["moves"].as_array().unwrap().len(), 2);
-    assert!(page.to_string().len() < 100_000);
+    assert!(page.to_string().len() < 10_000);
 
     let addresses = stable["addresses"].as_array().unwrap();
     assert_eq!(addresses.iter().filter(|address| address["since"].is_string()).count(), 4_999);
@@ -389,11 +472,17 @@ fn slow_the_answer_stays_small_if_no_two_of_five_thousand_addresses_have_the_sam
     let start = std::time::Instant::now();
     let past = story.past();
     let derived = start.elapsed();
-    let body = page_json::build(&snapshot, &past).to_string();
-    println!("account: {derived:.1?}; page: {:.1?}, {} bytes", start.elapsed() - derived, body.len());
+    let page = Page::new(&snapshot, &past);
+    println!("account: {derived:.1?}; page: {:.1?}", start.elapsed() - derived);
 
-    assert_eq!(rows::rows(&snapshot.status, &past).len(), 5_000);
-    assert!(body.len() < 8_000_000);
+    for query in ["", "search=10.78", "search=10.78.19.135", "search=nothing", "address=10.78.15.255"] {
+        let start = std::time::Instant::now();
+        let body = page.answer(&snapshot, &past, &View::parse(query)).to_string();
+        println!("{query:?}: {:.1?}, {} bytes", start.elapsed(), body.len());
+
+        assert!(body.len() < 500_000);
+    }
+    assert_eq!(page.answer(&snapshot, &past, &View::default())["paging"]["after"], 4_950);
 }
 
 #[tokio::test]
@@ -515,7 +604,7 @@ fn a_secret_in_any_private_text_reaches_no_route() {
         assert!(for_operator.iter().any(|line| line.text.contains("SECRET")));
 
         let snapshot = snapshot(status);
-        for build in [page_json::build, stable_json::build] {
+        for build in [first_view, chosen_view, search_view, stable_json::build] {
             let body = build(&snapshot, &story.past()).to_string();
             assert!(!body.contains("SECRET"), "{body}");
             assert!(!body.contains(standin_cluster::WITHHELD), "{body}");
@@ -527,7 +616,7 @@ fn a_secret_in_any_private_text_reaches_no_route() {
 fn the_routes_say_how_a_check_has_ended() {
     let snapshot = snapshot(status_with_secrets());
 
-    for build in [page_json::build, stable_json::build] {
+    for build in [first_view, stable_json::build] {
         let body = build(&snapshot, &one_failover().past()).to_string();
         assert!(body.contains("check db is down: exited with status 1"), "{body}");
     }
