@@ -231,7 +231,7 @@ impl Reader {
 
         match written {
             [keyword, name, _, values @ ..] if keyword == "for" => {
-                self.variables.assign(name, &values.join(" "))
+                self.variables.assign(name, &values.join(" "));
             }
             [keyword, names @ ..] if keyword == "read" => {
                 for name in names {
