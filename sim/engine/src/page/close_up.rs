@@ -25,7 +25,7 @@ const MESSAGES_MAX: usize = 40_000;
 const PASSING_MESSAGES_MAX: usize = 10_000;
 /// Characters of a message.
 const TEXT_MAX: usize = 240;
-/// States of hosts in a page, and the lines of all together.
+/// States of hosts in a page, and the lines of all together. Those at the cursor may have as many again.
 const STATES_MAX: u64 = 160;
 const LINES_MAX: usize = 150_000;
 
@@ -104,7 +104,7 @@ impl CloseUp {
         let messages = run.world.log_messages(interest.kept_messages());
         let close_up = Rc::<RefCell<Self>>::default();
         let due = interest.state_times(run.world.members().count() as u64);
-        run.checkers.push(Box::new(StateSampler { due, kept: close_up.clone() }));
+        run.checkers.push(Box::new(StateSampler { due, cursor: interest.cursor, kept: close_up.clone() }));
 
         let outcome = play(run);
 
@@ -179,6 +179,7 @@ fn shortened(mut text: String) -> String {
 /// Checks nothing: it is asked at the moments that it names, the last of `due` first.
 struct StateSampler {
     due: Vec<Moment>,
+    cursor: Moment,
     kept: Rc<RefCell<CloseUp>>,
 }
 
@@ -196,10 +197,11 @@ impl<M: Machine> Checker<M> for StateSampler {
     }
 
     fn look(&mut self, world: &World<M>) -> Result<(), Violation> {
-        self.due.pop();
+        // Earlier states must not take the room of those that matter most.
+        let limit = if self.due.pop() == Some(self.cursor) { 2 * LINES_MAX } else { LINES_MAX };
         let mut kept = self.kept.borrow_mut();
         for host in world.members() {
-            if kept.states.iter().map(|(.., lines)| lines.len()).sum::<usize>() < LINES_MAX {
+            if kept.states.iter().map(|(.., lines)| lines.len()).sum::<usize>() < limit {
                 let text = world.host(host).machine().map_or("no daemon runs".to_owned(), debug_text::told);
                 let lines = text.lines().map(|line| kept.place(line)).collect();
                 kept.states.push((world.now(), host, lines));

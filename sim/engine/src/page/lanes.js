@@ -96,7 +96,7 @@ function addMany(things, what, add, trouble) {
     hidden.forEach(row => { row.hidden = false; });
     button.remove();
     timeline.focus({ preventScroll: true });
-    repaint();
+    settle();
   });
   timeline.append(button);
 }
@@ -201,16 +201,20 @@ function paintLanes(all = false) {
   }
 }
 
+// Up to so many lanes are also painted out of sight, for a picture of the whole page.
+const PAINTED_MAX = 100;
+
 /** Once nothing moves any more. */
 function settle() {
   fitLanes(false);
-  paintLanes();
+  paintLanes(lanes.filter(({ row }) => !row.hidden).length <= PAINTED_MAX);
 }
 
 // Labels get this share of the width at most. Longer ones stand above their lanes, so that none is cut.
 const LABEL_SHARE_MAX = 0.36;
-// For a host's colour, and the gap before the lane.
-const LABEL_EXTRA = 26;
+// In pixels: the gap after a label, and the colour before a host's.
+const LABEL_GAP = 12;
+const SWATCH = 16;
 
 /** Divides the width between labels and lanes. */
 function measure() {
@@ -219,13 +223,15 @@ function measure() {
   const pen = document.createElement('canvas').getContext('2d');
   pen.font = `${fontSize} ${fontFamily}`;
   // All digits are as wide as the zero.
-  const widths = lanes.map(({ label }) => pen.measureText(label.textContent.replace(/\d/g, '0')).width);
-  const needed = Math.ceil(Math.max(...widths)) + LABEL_EXTRA;
+  const widths = lanes.map(({ label, host }) => (
+    pen.measureText(label.textContent.replace(/\d/g, '0')).width + (host === undefined ? 0 : SWATCH)));
+  const needed = Math.ceil(Math.max(...widths)) + LABEL_GAP;
   const isStacked = needed > section.clientWidth * LABEL_SHARE_MAX;
   section.classList.toggle('stacked', isStacked);
   section.style.setProperty('--label', `${isStacked ? 0 : needed}px`);
 
   plotWidth = overview.clientWidth;
+  settle();
   repaint();
 }
 
