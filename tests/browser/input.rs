@@ -226,7 +226,9 @@ impl Browser {
     fn mouse(&mut self, action: MouseAction, at: Point) {
         let mut event = match action {
             MouseAction::Move => json!({ "type": "mouseMoved" }),
-            MouseAction::Press => json!({ "type": "mousePressed", "button": "left", "buttons": 1, "clickCount": 1 }),
+            MouseAction::Press => {
+                json!({ "type": "mousePressed", "button": "left", "buttons": 1, "clickCount": 1 })
+            }
             MouseAction::Drag => json!({ "type": "mouseMoved", "button": "left", "buttons": 1 }),
             MouseAction::Release => json!({ "type": "mouseReleased", "button": "left", "clickCount": 1 }),
         };

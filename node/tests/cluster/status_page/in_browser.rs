@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use standin_testbed::{Network, Testbed, assert_in_time, comes_true};
+use standin_testbed::{Network, Testbed, assert_in_time};
 
 use super::{OPTIONS, PAGE, StalledDriver, get_json, on_client, port_of, request};
 use crate::browser::{Browser, Screen, Theme};
@@ -44,12 +44,8 @@ fn start(name: &str, stored: &str) -> Option<Testbed> {
 
 #[track_caller]
 fn shows(browser: &mut Browser, expression: &str, text: &str) {
-    let has_text = || browser.evaluate(expression).as_str().is_some_and(|value| value.contains(text));
-    assert_in_time!(
-        comes_true(LIMIT, has_text),
-        "no {text:?} in {}",
-        browser.evaluate("document.body.innerText")
-    );
+    let has_text = browser.comes_true(&format!("({expression}).includes({})", json!(text)));
+    assert_in_time!(has_text, "no {text:?} in {}", browser.text("body"));
 }
 
 /// Waits for a banner and a text. With `STANDIN_SCREENSHOTS`, stores pictures of the page in that directory.
@@ -112,14 +108,12 @@ fn the_page_fits_a_phone_keeps_text_as_text_and_turns_grey_with_a_stalled_driver
         browser.set_theme(Theme::Dark);
         shows(browser, BANNER, "HEALTHY");
         shows(browser, "document.body.innerText", MARKUP);
-        let overflows =
-            "[...document.querySelectorAll('body *')].some(one => one.getBoundingClientRect().right > 360)";
-        assert_eq!(browser.evaluate(overflows), false);
+        assert_eq!(browser.overflowing("html"), [""; 0]);
         let bounds = "['at_least', 'at_most'].map(kind => [4_150e3, 179_500e3].map(micros => downtime({ kind, micros })))";
         assert_eq!(browser.evaluate(bounds), json!([["≥ 4.1 s", "≥ 2 min 59 s"], ["≤ 4.2 s", "≤ 3 min"]]));
         let stalled = StalledDriver::new(bed, 0);
         turns_grey(browser);
-        assert_eq!(browser.evaluate("document.title"), "NO DATA · Standin");
+        assert_eq!(browser.evaluate("document.title"), "NO DATA · 10.78.1.1 and 3 more · web1 · Standin");
         let answer = request(port_of(0, PAGE), "GET /status.json").unwrap();
         assert!(answer.status == 503 && !answer.body.contains("verdict"), "{answer:?}");
         drop(stalled);
@@ -187,7 +181,7 @@ fn slow_the_page_follows_moves_an_outage_a_lost_quorum_and_its_own_death() {
         pause();
         expect(browser, "no-quorum", "OUTAGE", "no quorum");
         bed.power_off(1).unwrap();
-        expect(browser, "dead", "NO DATA", "the host does not answer");
+        expect(browser, "dead", "NO DATA", "the daemon does not answer");
     });
 }
 

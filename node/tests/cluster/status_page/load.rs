@@ -13,13 +13,22 @@ use crate::{ALL, LIMIT, NODES, wait_out_start_up, write};
 const POLL: Duration = Duration::from_secs(2);
 const POLLS: u32 = 10;
 
+/// Most viewers have the first screen. Ten each follow an address of their own, and ten each have searched for a network.
+fn request_line(bed: &Testbed, viewer: u32) -> String {
+    match viewer % 20 {
+        0 => format!("GET /page.json?address={}", bed.addresses()[viewer as usize]),
+        10 => format!("GET /page.json?search=10.78.{}.", viewer / 10),
+        _ => "GET /page.json".into(),
+    }
+}
+
 /// Polls like the page, and returns the greatest age that its data has reached.
-fn view(delay: Duration) -> Duration {
+fn view(delay: Duration, request_line: &str) -> Duration {
     let (start, mut taken, mut oldest) = (Instant::now() + delay, None::<Instant>, Duration::ZERO);
     for poll in 0..POLLS {
         sleep((start + POLL * poll).saturating_duration_since(Instant::now()));
         let asked = Instant::now();
-        let body = request(port_of(0, PAGE), "GET /page.json").map(|answer| answer.body).unwrap_or_default();
+        let body = request(port_of(0, PAGE), request_line).map(|answer| answer.body).unwrap_or_default();
         oldest = oldest.max(taken.unwrap_or(start).elapsed());
         let age = body.strip_prefix("{\"age_ms\":").and_then(|rest| rest.split(',').next()?.parse().ok());
         taken = age.map(|age| asked - Duration::from_millis(age)).or(taken);
@@ -48,8 +57,8 @@ fn slow_two_hundred_viewers_of_five_thousand_addresses_stay_fresh_and_cost_no_le
         wait(LIMIT, all_have_since, || "an address has no `since`".into());
         let before = lapses();
         thread::scope(|scope| {
-            let viewers: Vec<_> =
-                (0..200).map(|number| scope.spawn(move || view(POLL * number / 200))).collect();
+            let viewer = |number| scope.spawn(move || view(POLL * number / 200, &request_line(bed, number)));
+            let viewers: Vec<_> = (0..200).map(viewer).collect();
             let (start, mut slowest) = (Instant::now(), Duration::ZERO);
             while start.elapsed() < POLL * POLLS {
                 let _silent: Vec<_> =

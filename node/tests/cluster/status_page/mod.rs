@@ -1,8 +1,11 @@
 //! `status-page` and `holder-endpoint` on real daemons, as clients on the public network see them.
 
+mod address_history;
 mod holder;
 mod in_browser;
+mod large_cluster;
 mod load;
+mod many_nodes;
 mod routes;
 
 use std::fs::{self, File};

@@ -60,7 +60,10 @@ fn page_json_and_command_agree_and_no_route_has_a_secret() {
         shows(|| get_json(0, "/page.json")["moves"].to_string(), "check db is down: exited with status 1");
         shows(|| get_json(0, "/status.json")["trouble_kinds"].to_string(), "hook_failed");
         assert!(status(bed, 0).to_string().contains(SECRET));
-        for path in ["/", "/page.json", "/status.json"] {
+        let history = format!("/page.json?address={}", bed.addresses()[0]);
+        shows(|| get_json(0, &history)["moves"].to_string(), "check db is down: exited with status 1");
+        assert_eq!(get_json(0, &format!("/page.json?search={SECRET}"))["found"]["addresses"], 0);
+        for path in ["/", "/page.json", &history, "/page.json?search=web1", "/status.json"] {
             let answer = request(port_of(0, PAGE), &format!("GET {path}")).unwrap();
             assert!(![SECRET, "/etc/", "/run/"].iter().any(|text| answer.body.contains(text)), "{answer:?}");
             let has = |header| answer.head.contains(header);

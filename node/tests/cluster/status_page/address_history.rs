@@ -1,0 +1,255 @@
+//! One address among 200, beyond the first 50 rows: its downtime is the one that a client has seen, and its whole
+//! history can be read by mouse, touch and keyboard.
+
+use std::net::{IpAddr, Ipv4Addr};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use standin_testbed::{Client, Outage, Testbed, assert_in_time};
+
+use super::large_cluster::{
+    self, GROUPS, addresses_of, assert_fits, check_name, fail_check, holder_of, node_name, page_of,
+    repair_check, search, wait_for_answer, wait_until_served,
+};
+use super::{get_json, on_client};
+use crate::browser::{Browser, Key, Screen};
+use crate::common::bed::{served_by_any, wait};
+use crate::{ALL, LIMIT, NODES, STANDIN, shell, wait_out_start_up, wait_until_healthy};
+
+/// The only address of the last group.
+const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 78, 80, 1);
+const OUTAGE: Duration = Duration::from_secs(12);
+const FAILOVERS: usize = 3;
+
+#[test]
+#[ignore = "slow: 60 moves, an outage and three failovers"]
+fn slow_an_address_beyond_the_first_rows_has_its_true_downtime_and_its_whole_history() {
+    let Some(bed) = &large_cluster::start("page-address", NODES, NODES) else { return };
+    wait_out_start_up(bed, &ALL);
+    let client = &Client::asking(bed, &[ADDRESS]).unwrap();
+    served_by_any(client, &ALL, LIMIT);
+
+    on_client(&bed.space("client"), || {
+        let begin = Instant::now();
+        move_groups_one_by_one(bed);
+        fail_everywhere(bed, client);
+        let route = fail_over_repeatedly(bed, client);
+        wait_until_served();
+        let silences = client.silences(ADDRESS, begin, Instant::now(), Duration::from_millis(100));
+        let measured: Duration = silences.iter().map(Outage::length).sum();
+
+        let browser = &mut Browser::open(&page_of(0), Screen::LAPTOP);
+        wait_for_answer(browser);
+        its_row_is_on_the_second_page(browser, measured);
+        the_search_filters_the_moves(browser, measured);
+        let history = the_mouse_opens_its_history(browser, &route, measured);
+        the_link_opens_it_on_another_node(browser, &history);
+        the_keyboard_opens_it(browser, &history);
+        a_finger_opens_it(browser, &history);
+    });
+}
+
+/// Gives each group of IPv4 addresses a history, and so a row, of its own.
+fn move_groups_one_by_one(bed: &Testbed) {
+    for address in (0..GROUPS).map(|group| addresses_of(group)[0]).filter(IpAddr::is_ipv4) {
+        let target = (holder_of(address).unwrap() + 1) % NODES;
+        shell(bed, 0, &format!("{STANDIN} move {address} {target}"));
+    }
+}
+
+fn fail_everywhere(bed: &Testbed, client: &Client) {
+    for node in ALL {
+        fail_check(bed, node);
+    }
+    wait(LIMIT, || client.answers(ADDRESS).is_none(), || "the address is still served".into());
+    sleep(OUTAGE);
+
+    for node in ALL {
+        repair_check(bed, node);
+    }
+    wait_until_healthy(bed, &ALL);
+    wait_until_served();
+}
+
+/// Returns the nodes that have held the address, in that order.
+fn fail_over_repeatedly(bed: &Testbed, client: &Client) -> Vec<usize> {
+    let mut route = vec![holder_of(ADDRESS.into()).unwrap()];
+    for failover in 0..FAILOVERS {
+        let holder = route[failover];
+        fail_check(bed, holder);
+        let others: Vec<usize> = ALL.into_iter().filter(|node| *node != holder).collect();
+        served_by_any(client, &others, LIMIT);
+
+        repair_check(bed, holder);
+        wait_until_healthy(bed, &ALL);
+        wait_until_served();
+        route.push(holder_of(ADDRESS.into()).unwrap());
+    }
+    route
+}
+
+/// Compares a figure such as "≤ 14.2 s" with the client's.
+#[track_caller]
+fn assert_is_true(figure: &str, measured: Duration) {
+    println!("the page says {figure:?}, and the client has measured {measured:.1?}");
+    let (seconds, _) = figure.trim_start_matches(['≤', '≥', ' ']).split_once(" s").expect("it is in seconds");
+    let shown: f64 = seconds.parse().unwrap();
+    let measured = measured.as_secs_f64();
+
+    if !figure.starts_with('≥') {
+        assert!(shown >= OUTAGE.as_secs_f64(), "{figure} is less than the outage");
+    }
+    // The client needs a moment to notice a new holder. The page counts from the last success of a check, and the
+    // client is answered until the check is down.
+    assert_in_time!(shown > measured - 2.0, "{figure} for {measured} s");
+    assert_in_time!(shown < measured + 6.0, "{figure} for {measured} s");
+}
+
+fn row_of_address(table: &str) -> String {
+    format!("{table} tr:has(a[href='#address={ADDRESS}'])")
+}
+
+fn its_row_is_on_the_second_page(browser: &mut Browser, measured: Duration) {
+    assert_fits(browser, "address-overview");
+    assert_eq!(browser.texts("#addresses tbody tr").len(), 50);
+    assert_eq!(browser.texts(&row_of_address("#addresses")), [""; 0]);
+
+    browser.click("#next-rows");
+    browser.find(&row_of_address("#addresses"));
+    assert_is_true(&browser.text(&format!("{} .downtime", row_of_address("#addresses"))), measured);
+}
+
+fn the_search_filters_the_moves(browser: &mut Browser, measured: Duration) {
+    search(browser, &ADDRESS.to_string());
+    assert_fits(browser, "address-search");
+    assert_is_true(&browser.text("#addresses .downtime"), measured);
+
+    let moves = browser.texts("#moves tbody tr");
+    assert!(moves.len() >= FAILOVERS + 2, "{moves:?}");
+    assert_eq!(browser.texts(&row_of_address("#moves")), moves, "each move names the address");
+
+    let label = browser.text("#moves button.more");
+    browser.click("#moves button.more");
+    wait_for_answer(browser);
+    assert_eq!(label, format!("and {} more", browser.texts("#moves .rest a.address").len()));
+}
+
+/// The events of the chosen address, once they are drawn: the words of each row.
+#[track_caller]
+fn read_history(browser: &mut Browser) -> Vec<String> {
+    browser.find("#history tbody tr");
+    wait_for_answer(browser);
+    assert_eq!(browser.text("#chosen-title"), ADDRESS.to_string());
+
+    let words = |row: &String| Vec::from_iter(row.split_whitespace()).join(" ");
+    browser.texts("#history tbody tr").iter().map(words).collect()
+}
+
+fn the_mouse_opens_its_history(browser: &mut Browser, route: &[usize], measured: Duration) -> Vec<String> {
+    let search_link = browser.url();
+    browser.click("#addresses a.address");
+    let history = read_history(browser);
+    assert_fits(browser, "address-history");
+    assert_is_true(&browser.text("#chosen-row .downtime"), measured);
+
+    for (event, hosts) in history.iter().zip(route.windows(2).rev()) {
+        assert!(event.contains(&format!("{} → {}", node_name(hosts[0]), node_name(hosts[1]))), "{event}");
+        assert!(event.contains(&format!("{} is down", check_name())), "{event}");
+    }
+    assert_eq!(history.iter().filter(|event| event.contains("moved by hand")).count(), 1, "{history:#?}");
+    assert!(history.last().unwrap().contains("placed on"), "{history:#?}");
+
+    browser.back();
+    wait_for_answer(browser);
+    assert_eq!(browser.url(), search_link);
+    assert_eq!(browser.text("#found"), "Found 1 address.");
+
+    browser.forward();
+    assert_eq!(read_history(browser), history);
+    history
+}
+
+fn the_link_opens_it_on_another_node(browser: &mut Browser, history: &[String]) {
+    browser.click("#ranges [data-minutes='15']");
+    let link = browser.url();
+    assert_eq!(link, format!("{}#address={ADDRESS}&period=15", page_of(0)));
+
+    browser.reload();
+    assert_eq!(read_history(browser), history);
+
+    let events = |node| get_json(node, &format!("/page.json?address={ADDRESS}"))["moves"].take();
+    wait(LIMIT, || events(1) == events(0), || format!("{}\n{}", events(0), events(1)));
+    browser.go_to(&link.replace(&page_of(0), &page_of(1)));
+    assert_eq!(read_history(browser), history);
+    assert_eq!(browser.text("#ranges [aria-pressed=true]"), "15 min");
+
+    let title = browser.evaluate("document.title");
+    assert!(title.as_str().unwrap().contains(&format!(" · {ADDRESS} · {} · ", node_name(1))), "{title}");
+}
+
+/// Presses Tab until the focus is on a match.
+#[track_caller]
+fn tab_to(browser: &mut Browser, selector: &str) {
+    for _ in 0..20 {
+        if has_focus(browser, selector) {
+            return;
+        }
+        browser.press(Key::Tab);
+    }
+    panic!("Tab does not reach {selector}");
+}
+
+fn has_focus(browser: &mut Browser, selector: &str) -> bool {
+    browser.evaluate(&format!("document.activeElement.matches({selector:?})")) == true
+}
+
+fn the_keyboard_opens_it(browser: &mut Browser, history: &[String]) {
+    browser.go_to(&page_of(0));
+    wait_for_answer(browser);
+    tab_to(browser, "#search");
+    browser.type_text(&format!("{ADDRESS}/16"));
+    browser.press(Key::Enter);
+    assert_eq!(read_history(browser), history);
+
+    tab_to(browser, "#back");
+    browser.press(Key::Enter);
+    browser.find("#addresses a.address");
+    wait_for_answer(browser);
+    assert!(has_focus(browser, "#addresses a.address"), "the focus has not returned to the address");
+
+    tab_to(browser, "#moves button.more");
+    browser.press(Key::Char(' '));
+    browser.find("#moves .rest");
+    assert!(has_focus(browser, "#moves button.more"), "opening a list has lost the focus");
+
+    browser.press(Key::Enter);
+    wait_for_answer(browser);
+    assert_eq!(browser.texts("#moves .rest"), [""; 0]);
+
+    tab_to(browser, &format!("#moves a[href='#address={ADDRESS}']"));
+    browser.press(Key::Enter);
+    assert_eq!(read_history(browser), history);
+}
+
+fn a_finger_opens_it(browser: &mut Browser, history: &[String]) {
+    browser.set_screen(Screen::PHONE);
+    browser.go_to(&page_of(0));
+    wait_for_answer(browser);
+    assert_fits(browser, "address-overview");
+    let nodes_top = browser.evaluate("document.getElementById('nodes').getBoundingClientRect().top");
+    assert!(
+        nodes_top.as_f64().unwrap() < f64::from(4 * Screen::PHONE.height),
+        "the nodes begin at {nodes_top}"
+    );
+
+    browser.tap("#all-rows");
+    assert_eq!(browser.texts("#addresses tbody tr").len(), 50);
+    browser.tap("#next-rows");
+    browser.tap(&format!("#addresses a[href='#address={ADDRESS}']"));
+    assert_eq!(read_history(browser), history);
+    assert_fits(browser, "address-history");
+
+    browser.tap("#back");
+    browser.find(&row_of_address("#addresses"));
+    assert!(browser.url().ends_with("#page=2"), "{}", browser.url());
+}
