@@ -107,7 +107,7 @@ pub(super) fn checks(
 
 /// In VRRP a changed priority moves nothing until the backup's timer has run out, so a shorter change has no effect.
 fn wait_for_adverts(check: &mut Check, place: Place, unit: &Unit<'_>, notes: &mut Notes) {
-    let wait = unit.instances().map(|one| one.master_down.as_micros()).max().unwrap_or(0);
+    let wait = unit.instances().map(|one| one.protocol.master_down.as_micros()).max().unwrap_or(0);
     let runs = (wait / check.every.as_micros()) as i64;
     for count in [&mut check.down_after, &mut check.up_after] {
         *count = (*count + runs).min(1_000);

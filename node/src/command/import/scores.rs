@@ -54,12 +54,18 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
         |host: &Member<'_>| host.instances.iter().find(|one| !one.preempts).map(|one| one.preempt_place);
     let best = challengers.iter().max_by_key(|host| host.first.priority);
     // With weights, failover itself depends on preemption.
-    let preempts = if weighted.is_empty() {
+    let is_blocked = weighted.is_empty() && !priority.is_empty() && no_host_outranks(unit);
+    let preempts = if is_blocked {
+        let what = "keepalived moves a sync group only to a host with the higher priority in each of its instances, and \
+                    there is none";
+        notes.comment("preempt", unit.hosts[0].first.place, what);
+        false
+    } else if weighted.is_empty() {
         best.is_none_or(|host| waiting(host).is_none())
     } else {
         challengers.is_empty() || challengers.iter().any(|host| waiting(host).is_none())
     };
-    if challengers.iter().any(|host| waiting(host).is_none() != preempts) {
+    if !is_blocked && challengers.iter().any(|host| waiting(host).is_none() != preempts) {
         let all = if preempts { "every host takes" } else { "no host takes" };
         let what = format!(
             "only some hosts have `nopreempt`, but `preempt` applies to all: {all} the addresses from one with a lower \
@@ -110,7 +116,7 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
     let is_ranked = !priority.is_empty() || !weighted.is_empty();
     let delay = |host: &&Member<'_>| {
         // A backup ignores the adverts of a lower priority, and takes over when its timer has run out.
-        let wait = |one: &Instance| one.master_down + one.preempt_delay;
+        let wait = |one: &Instance| one.protocol.master_down + one.preempt_delay;
         let slowest = host.instances.iter().max_by_key(|one| wait(one)).unwrap_or(&host.first);
         (slowest.preempt_place, wait(slowest))
     };
@@ -123,6 +129,19 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
         notes.add(Kind::Minor, one.preempt_place, what);
     }
     Scores { priority, prefer, preempts: preempts || !is_ranked, ignores_weights, delays }
+}
+
+/// Whether the instances of a sync group disagree so that no host takes it from another.
+fn no_host_outranks(unit: &Unit<'_>) -> bool {
+    let outranks = |host: &Member<'_>, other: &Member<'_>| {
+        host.instances.iter().all(|one| {
+            let same = other.instances.iter().find(|same| same.name == one.name);
+            same.is_none_or(|same| one.priority > same.priority)
+        })
+    };
+    let is_known_group = unit.hosts.len() >= unit.nodes.len().max(2) && unit.hosts[0].instances.len() > 1;
+
+    is_known_group && !unit.hosts.iter().any(|host| unit.hosts.iter().any(|other| outranks(host, other)))
 }
 
 /// Among hosts with one priority that start together, that with `state MASTER` is the first to take the addresses.

@@ -12,7 +12,7 @@ const RATE_MAX: u64 = 10_000;
 /// The value of `timing`. It keeps keepalived's wait, because hosts may pause for as long as that has tolerated.
 pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
     let instances = || hosts.iter().flat_map(|host| &host.instances);
-    let longest = instances().map(|one| one.master_down).max()?;
+    let longest = instances().map(|one| one.protocol.master_down).max()?;
     // "fast" waits for 254 ms.
     let timing = match longest.as_micros() / 1_000 {
         254..433 => quoted("fast"),
@@ -26,7 +26,9 @@ pub(super) fn timing(hosts: &[Host], notes: &mut Notes) -> Option<String> {
         format!("`timing = {timing}` applies to all addresses; `standin check` shows what it tolerates")
     };
     let is_default = |wait: Duration| wait == Duration::from_secs(3) && wait == longest;
-    for (place, wait) in instances().filter_map(|one| Some((one.advert_place?, one.master_down))) {
+    for (place, wait) in
+        instances().filter_map(|one| Some((one.protocol.advert_place?, one.protocol.master_down)))
+    {
         if !is_default(wait) {
             let seconds = wait.as_micros() as f64 / 1e6;
             let what = format!(

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::draft::{Section, list, quoted, table};
 use super::keepalived::addresses::Address;
-use super::keepalived::host::{Host, Instance};
+use super::keepalived::host::{Host, Instance, OWNER};
 use super::notes::{Kind, Notes};
 
 /// An address as all hosts have it.
@@ -127,11 +127,7 @@ pub(super) fn shared<'a>(
                 let what = "the label differs between the hosts: the first file's is used";
                 notes.add(Kind::Minor, place, what);
             }
-            if instance.router_id != one.instance().router_id {
-                let what = "the `virtual_router_id` differs between the hosts: with keepalived they all serve the \
-                            addresses, with Standin one does";
-                notes.mistake(instance.place, what);
-            }
+            report_failed_election(instance, one, notes);
         }
     }
     for one in &shared {
@@ -144,6 +140,22 @@ pub(super) fn shared<'a>(
         }
     }
     shared
+}
+
+/// Reports why keepalived has elected no lasting holder between a host's instance and those of the earlier files.
+fn report_failed_election(instance: &Instance, shared: &Shared<'_>, notes: &mut Notes) {
+    let owners = shared.hosts.iter().filter(|(_, one)| one.priority == OWNER).count();
+
+    if let Some(setting) = instance.protocol.disagreement(&shared.instance().protocol) {
+        let what = format!(
+            "{setting} differs between the hosts: with keepalived they all serve the addresses, with Standin one does"
+        );
+        notes.mistake(instance.place, what);
+    } else if instance.priority == OWNER && owners > 1 {
+        let what = "several hosts have priority 255, which `state MASTER` without `priority` means too: with keepalived \
+                    each takes the addresses when it starts, with Standin they stay";
+        notes.mistake(instance.place, what);
+    }
 }
 
 /// keepalived takes the network itself, and its broadcast address, for a host's.

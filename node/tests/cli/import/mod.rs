@@ -3,6 +3,7 @@
 mod any_text;
 mod command;
 mod configurations;
+mod election;
 mod statements;
 mod stopping_scripts;
 mod things_to_do;

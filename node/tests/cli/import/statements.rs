@@ -332,7 +332,7 @@ fn checks_that_cannot_help_are_reported() {
 #[test]
 fn adverts_set_the_timing_and_delay_weights() {
     becomes("", "advert_int 5", &["timing = \"5s\""], &["about 15 s"]);
-    becomes("", "advert_int 0.1", &["timing = \"fast\""], &[]);
+    becomes("", "advert_int 0.1\nversion 3", &["timing = \"fast\""], &[]);
     becomes("global_defs { vrrp_down_timer_adverts 4 }", "", &["timing = \"4s\""], &[]);
     let (toml, said) = imported("", ["advert_int 1"; 2]);
     assert!(toml.contains("timing = \"3s\"") && said.contains("in half a second"), "{toml}{said}");

@@ -8,7 +8,7 @@ use standin_core::text::nearest;
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::keywords::{Meaning, NEWEST, Section};
 use super::source::Token;
-use super::virtual_mac;
+use super::{protocol, virtual_mac};
 
 /// A line, and the lines of its block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -112,13 +112,6 @@ impl Parser<'_> {
         }
         let inner = match meaning {
             Meaning::Block(inner) => Some(inner),
-            // Other keywords without a counterpart take no such value, and ignore it.
-            Meaning::Without(..)
-                if keyword == "strict_mode"
-                    && words.get(1).is_some_and(|word| ["off", "false", "no"].contains(&word.as_str())) =>
-            {
-                None
-            }
             Meaning::Without(kind, what, inner) => {
                 self.notes.add(kind, place, what);
                 inner
@@ -147,7 +140,8 @@ impl Parser<'_> {
             }
         };
         let is_read = !matches!(meaning, Meaning::Without(..) | Meaning::Irrelevant(..))
-            || virtual_mac::KEYWORDS.contains(&keyword.as_str());
+            || virtual_mac::KEYWORDS.contains(&keyword.as_str())
+            || protocol::KEYWORDS.contains(&keyword.as_str());
         is_read.then_some(Statement { place, words, block })
     }
 

@@ -10,11 +10,12 @@ use super::super::notes::{Kind, Notes, Place, quoted};
 use super::addresses::{Address, address, route, rule};
 use super::blocks::{Statement, blocks};
 use super::notify::{Notify, notify};
+use super::protocol::Protocol;
 use super::scripts::{self, Defaults};
 use super::source::Token;
 use super::tracking::{Entry, Track, Trackers, Unweighted, own_interface, tracks};
-use super::values::{number, seconds};
-use super::{remainder, source, source_routes};
+use super::values::seconds;
+use super::{election, remainder, source, source_routes};
 
 /// The priority of a host that owns the addresses: it ignores weights and always preempts.
 pub(in super::super) const OWNER: i64 = 255;
@@ -55,19 +56,15 @@ pub(in super::super) struct Instance {
     pub(in super::super) name: String,
     /// Instances of one group are on one host.
     pub(in super::super) group: Option<String>,
-    pub(in super::super) router_id: String,
+    pub(in super::super) protocol: Protocol,
     pub(in super::super) priority: i64,
-    /// Whether it begins as the one that serves.
+    /// Whether it has `state MASTER`, even if keepalived starts it as a backup.
     pub(in super::super) is_master: bool,
     /// Whether it takes its addresses back from a host with a lower priority, and after how long.
     pub(in super::super) preempts: bool,
     pub(in super::super) preempt_delay: Duration,
     /// The line of `nopreempt` or `preempt_delay`, else that of the instance.
     pub(in super::super) preempt_place: Place,
-    /// How long a backup waits before it replaces a master that is silent or has a lower priority.
-    pub(in super::super) master_down: Duration,
-    /// The line that sets that time, if any.
-    pub(in super::super) advert_place: Option<Place>,
     /// This host's address.
     pub(in super::super) own: Option<IpAddr>,
     /// The other hosts' addresses.
@@ -79,6 +76,13 @@ pub(in super::super) struct Instance {
     pub(in super::super) tracks: Vec<Track>,
     /// The first instance of a sync group that has addresses also has the group's.
     pub(in super::super) notify: Vec<Notify>,
+}
+
+impl Instance {
+    /// Whether it speaks VRRP over IPv4.
+    pub(super) fn is_ipv4(&self) -> bool {
+        self.addresses.first().is_none_or(|first| first.address.is_ipv4())
+    }
 }
 
 /// A `vrrp_sync_group`.
@@ -127,7 +131,13 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
     let (mut instances, mut groups) = (Vec::new(), Vec::new());
     let mut default_interface = "eth0";
     let mut names = BTreeSet::new();
-    let adverts = blocks.iter().rev().find_map(|block| block.last("vrrp_down_timer_adverts"));
+    let global_lines =
+        blocks.iter().filter(|block| block.keyword() == "global_defs").flat_map(|block| &block.block);
+    let globals = Statement {
+        words: vec!["global_defs".to_owned()],
+        block: global_lines.cloned().collect(),
+        ..Statement::default()
+    };
     for block in &blocks {
         match block.keyword() {
             "global_defs" => {
@@ -156,10 +166,8 @@ fn host(blocks: Vec<Statement>, notes: &mut Notes) -> Host {
                 }
                 let mut instance = instance(block, default_interface, notes);
                 instance.notify = notify(block, &defaults, notes);
-                let (interval, adverts) =
-                    (block.last("advert_int"), block.last("down_timer_adverts").or(adverts));
-                instance.master_down = master_down(interval, adverts, notes);
-                instance.advert_place = interval.or(adverts).map(|line| line.place);
+                instance.protocol = Protocol::read(block, &globals, &instance, notes);
+                election::read(&mut instance, block, notes);
                 let mut entries = trackers.entries(block, notes);
                 if let Some(line) = block.last("interface") {
                     // Standin already requires the link of an address's own interface.
@@ -224,19 +232,6 @@ fn announcement_intervals(host: &Host, blocks: &[Statement], notes: &mut Notes) 
     all
 }
 
-/// `advert_int` times `down_timer_adverts`.
-fn master_down(interval: Option<&Statement>, adverts: Option<&Statement>, notes: &mut Notes) -> Duration {
-    let time = interval.and_then(|line| seconds(line.first())).filter(|time| *time > Duration::ZERO);
-    if let (Some(line), None) = (interval, time) {
-        notes.mistake(
-            line.place,
-            format!("`advert_int` takes seconds, not {}: 1 is used", quoted(line.first())),
-        );
-    }
-    let adverts = adverts.map_or(3, |line| number(line, 1..=100, 3, notes));
-    Duration::from_micros(time.map_or(1_000_000, Duration::as_micros) * adverts as u64)
-}
-
 /// The index of each instance's group, by the instance's name.
 fn members<'a>(
     groups: &[Group<'a>],
@@ -265,28 +260,10 @@ fn members<'a>(
 }
 
 fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> Instance {
-    let mut instance = Instance {
-        place: block.place,
-        name: block.first().to_owned(),
-        priority: 100,
-        preempts: true,
-        preempt_place: block.last("nopreempt").or(block.last("preempt_delay")).unwrap_or(block).place,
-        ..Instance::default()
-    };
+    let mut instance = Instance { place: block.place, name: block.first().to_owned(), ..Instance::default() };
     let interface = block.last("interface").map_or(default_interface, Statement::first);
     for line in &block.block {
         match line.keyword() {
-            "state" => {
-                instance.is_master = line.first() == "MASTER";
-                if !["MASTER", "BACKUP"].contains(&line.first()) {
-                    let what = "is neither MASTER nor BACKUP: keepalived uses BACKUP";
-                    notes.mistake(line.place, format!("{} {what}", quoted(line.first())));
-                }
-            }
-            "priority" => instance.priority = number(line, 1..=255, 100, notes),
-            "virtual_router_id" => line.first().clone_into(&mut instance.router_id),
-            "nopreempt" | "preempt" => instance.preempts = line.keyword() == "preempt",
-            "preempt_delay" => instance.preempt_delay = seconds(line.first()).unwrap_or(Duration::ZERO),
             "unicast_src_ip" | "mcast_src_ip" => {
                 instance.own = host_address(line, line.first(), "it", notes);
             }
@@ -321,21 +298,13 @@ fn instance(block: &Statement, default_interface: &str, notes: &mut Notes) -> In
             _ => {}
         }
     }
-    let is_v4 = instance.addresses.first().is_none_or(|first| first.address.is_ipv4());
+    let is_v4 = instance.is_ipv4();
     let lines = |keyword| block.all(keyword).flat_map(|list| &list.block);
     for line in lines("virtual_routes") {
         let routes = source_routes::convert(route(line, is_v4, notes), line.place, notes);
         instance.routes.extend(routes.into_iter().map(|route| (line.place, route)));
     }
     instance.rules = lines("virtual_rules").map(|line| (line.place, rule(line, notes))).collect();
-    let waits = !instance.preempts || instance.preempt_delay > Duration::ZERO;
-    if waits && (instance.is_master || instance.priority == OWNER) {
-        let keyword = if instance.preempts { "preempt_delay" } else { "nopreempt" };
-        let needs = if instance.is_master { "`state BACKUP`" } else { "a priority below 255" };
-        let what = format!("`{keyword}` applies only with {needs}: keepalived ignores it");
-        notes.mistake(instance.preempt_place, what);
-        (instance.preempts, instance.preempt_delay) = (true, Duration::ZERO);
-    }
     instance
 }
 
@@ -357,14 +326,13 @@ fn would_not_start(instances: &[Instance], blocks: &[Statement], notes: &mut Not
     let blocks: BTreeMap<_, _> = blocks.iter().map(|block| ((block.place, block.first()), block)).collect();
     for instance in instances {
         let Some(block) = blocks.get(&(instance.place, instance.name.as_str())) else { continue };
-        let value = |keyword: &str| block.last(keyword).map(Statement::first);
-        let (interface, router) = (value("interface"), value("virtual_router_id"));
-        let is_v4 = instance.addresses.first().is_none_or(|address| address.address.is_ipv4());
+        let interface = block.last("interface").map(Statement::first);
+        let router = instance.protocol.router_id;
         let why = if router.is_none() {
-            "has no `virtual_router_id`"
+            "has no `virtual_router_id` from 1 to 255"
         } else if interface.is_none() && instance.peers.is_empty() {
             "has no `interface`"
-        } else if instance.peers.is_empty() && !routers.insert((interface, router, is_v4)) {
+        } else if instance.peers.is_empty() && !routers.insert((interface, router, instance.is_ipv4())) {
             "has the `virtual_router_id` of another one on its interface"
         } else {
             continue;

@@ -72,11 +72,6 @@ const TRACK_BFD: Meaning = Without(
 );
 const DELETED: Meaning =
     minor("`notify_deleted`: when a reload removes an address, its holder's scripts get BACKUP");
-const STRICT: Meaning = Without(
-    Kind::Minor,
-    "in strict mode keepalived drops packets to the virtual addresses, unless `accept` is set; Standin accepts them",
-    None,
-);
 const PROCESSES: Meaning = needless("settings of keepalived's own processes");
 const FIREWALL: Meaning = needless("settings of the packet filter that keepalived uses for VRRP");
 const SNMP: Meaning = instead(
@@ -157,7 +152,7 @@ const GLOBALS: &[Row] = &[
         ),
     ),
     (&["lvs_sync_daemon"], Flag),
-    (&["vrrp_strict"], STRICT),
+    (&["vrrp_strict"], Flag),
     (&["enable_script_security"], Flag),
     (
         &["shutdown_script"],
@@ -410,7 +405,7 @@ const INSTANCE: &[Row] = &[
             "`no_accept`: packets to the address itself are accepted here: drop them in the host's firewall",
         ),
     ),
-    (&["strict_mode"], STRICT),
+    (&["strict_mode"], Flag),
     (&["vrf"], instead("`vrf`: name the VRF's interface as the address's `interface`")),
     (&["nopreempt", "preempt", "dont_track_primary"], Flag),
     (&["notify_deleted"], DELETED),

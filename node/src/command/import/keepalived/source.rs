@@ -7,6 +7,7 @@ use standin_core::text::decode;
 
 use super::super::notes::{Kind, Notes, Place, quoted};
 use super::escapes::Word;
+use super::spaces::{self, is_space};
 use super::{repeats, typographic_quotes};
 use crate::runtime::jobs::files::read_now;
 
@@ -21,6 +22,21 @@ const LINES_MAX: usize = 500_000;
 const BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The most hosts that one file may speak of.
 const HOSTS_MAX: usize = 250;
+/// After these, keepalived takes `'` for a letter.
+const WITHOUT_SINGLE_QUOTES: [&str; 12] = [
+    "advert_int",
+    "auth_pass",
+    "auth_type",
+    "interface",
+    "preempt_delay",
+    "priority",
+    "state",
+    "strict_mode",
+    "version",
+    "virtual_router_id",
+    "vrrp_version",
+    "weight",
+];
 
 /// What a configuration is made of. A brace ends a line, wherever it stands.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -100,9 +116,15 @@ impl Source<'_> {
             ));
         }
         let file = self.notes.file(path);
+        let first_line = without_comment(text.lines().next().unwrap_or_default());
+        if bytes.starts_with("\u{feff}".as_bytes()) && !first_line.trim().is_empty() {
+            let what = "after a byte order mark, keepalived ignores the first line with its block: the import reads them";
+            self.notes.mistake(Place { file, line: 1 }, what);
+        }
+        let text = spaces::repaired(&text, file, self.notes).unwrap_or_else(|| text.into_owned());
         let folder = path.parent().unwrap_or(Path::new("")).to_owned();
         let folder = std::mem::replace(&mut self.folder, folder);
-        let mut lines = text.lines().map(|line| without_comment(line).trim()).zip(1..);
+        let mut lines = text.lines().map(|line| without_comment(line).trim_matches(is_space)).zip(1..);
         while let Some((first, line)) = lines.next() {
             let mut whole = first.to_owned();
             // Only definitions have several lines.
@@ -121,7 +143,7 @@ impl Source<'_> {
 
     /// Reads a line, or what a definition stands for.
     pub(super) fn line(&mut self, text: &str, place: Place, nesting: usize) -> Result<(), String> {
-        let text = text.trim();
+        let text = text.trim_matches(is_space);
         self.lines += 1;
         self.bytes += text.len();
         if self.lines > LINES_MAX || self.bytes > BYTES_MAX {
@@ -197,7 +219,7 @@ impl Source<'_> {
             filled += before;
             let (name, after) = match behind.strip_prefix('{').and_then(|behind| behind.split_once('}')) {
                 Some(inner) => inner,
-                None => behind.split_at(behind.find(char::is_whitespace).unwrap_or(behind.len())),
+                None => behind.split_at(behind.find(is_space).unwrap_or(behind.len())),
             };
             match self.definitions.get(name).cloned().or_else(|| self.predefined(name)) {
                 Some(value) if filled.len() <= BYTES_MAX => {
@@ -227,7 +249,7 @@ impl Source<'_> {
 
     /// Cuts a line into words and braces.
     fn words(&mut self, text: &str, place: Place) {
-        let mut words = Vec::new();
+        let mut words: Vec<String> = Vec::new();
         let mut word: Option<Word> = None;
         let mut quote = None;
         let (mut letters, mut rest) = (text.chars(), text);
@@ -236,6 +258,11 @@ impl Source<'_> {
                 (Some(open), _) if open == letter => quote = None,
                 (Some(_), '\\') => word.get_or_insert_default().push_escape(&mut letters),
                 (Some(_), _) => word.get_or_insert_default().push(letter),
+                (None, '\'')
+                    if words.first().is_some_and(|first| WITHOUT_SINGLE_QUOTES.contains(&first.as_str())) =>
+                {
+                    word.get_or_insert_default().push(letter);
+                }
                 (None, '"' | '\'') => {
                     quote = Some(letter);
                     word.get_or_insert_default();
@@ -251,7 +278,7 @@ impl Source<'_> {
                     rest = letters.as_str();
                     self.tokens.push(if letter == '{' { Token::Open(place) } else { Token::Close(place) });
                 }
-                (None, _) if letter.is_whitespace() => {
+                (None, _) if is_space(letter) => {
                     words.extend(word.take().map(|word| word.finish(place, self.notes)));
                 }
                 (None, _) => word.get_or_insert_default().push(letter),
@@ -290,9 +317,14 @@ impl Source<'_> {
     }
 
     fn end_line(&mut self, words: &mut Vec<String>, written: &str, place: Place) {
+        spaces::review(words, written, place, self.notes);
         typographic_quotes::review(words, place, self.notes);
         if !words.is_empty() {
-            self.tokens.push(Token::Line(place, std::mem::take(words), written.trim().to_owned()));
+            self.tokens.push(Token::Line(
+                place,
+                std::mem::take(words),
+                written.trim_matches(is_space).to_owned(),
+            ));
         }
     }
 }
@@ -317,20 +349,20 @@ fn without_comment(line: &str) -> &str {
 /// `@name rest` or `@^name rest`: the name, whether it is to be another, the rest.
 fn condition(text: &str) -> Option<(&str, bool, &str)> {
     let text = text.strip_prefix('@')?;
-    let (name, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-    Some((name.strip_prefix('^').unwrap_or(name), name.starts_with('^'), rest.trim_start()))
+    let (name, rest) = text.split_once(is_space).unwrap_or((text, ""));
+    Some((name.strip_prefix('^').unwrap_or(name), name.starts_with('^'), rest.trim_start_matches(is_space)))
 }
 
 /// `$NAME=value`.
 fn definition(text: &str) -> Option<(&str, &str)> {
     let (name, value) = text.strip_prefix('$')?.split_once('=')?;
     let fits = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    (!name.is_empty() && name.chars().all(fits)).then(|| (name, value.trim_start()))
+    (!name.is_empty() && name.chars().all(fits)).then(|| (name, value.trim_start_matches(is_space)))
 }
 
 /// The pattern behind `include`, or another of its names.
 fn included(text: &str) -> Option<&str> {
-    let (keyword, pattern) = text.split_once(char::is_whitespace)?;
+    let (keyword, pattern) = text.split_once(is_space)?;
     let is_include =
         ["include", "includer", "includem", "includew", "includeb", "includea"].contains(&keyword);
     is_include.then(|| pattern.trim().trim_matches('"'))

@@ -6,7 +6,7 @@ use super::super::notes::{Kind, Notes, Place, quoted};
 use super::super::probe::{Check, Probe, literal_pattern};
 use super::blocks::Statement;
 use super::scripts::{self, Defaults};
-use super::values::{number, seconds};
+use super::values::{leading_number, number, seconds};
 use crate::checks::unsafe_files::Caller;
 use crate::config::words::shell_word;
 
@@ -59,10 +59,10 @@ impl Tracker {
         };
         let line = if list == List::Script { block.last("weight") } else { block.find("weight") };
         let weight = Weight {
-            value: line.map_or(weight, |line| match line.first().parse::<i64>() {
-                // keepalived complains about a script's, and uses it.
-                Ok(value @ (-254 | 254)) => value,
-                _ => number(line, -limit..=limit, weight, notes),
+            value: line.map_or(weight, |line| {
+                // keepalived complains about a script's weight that is out of range, and uses it.
+                let otherwise = if list == List::Script { leading_number(line.first()) } else { weight };
+                number(line, -limit..=limit, otherwise, notes)
             }),
             is_reverse: line.is_some_and(|line| line.words.get(2).is_some_and(|word| word == "reverse")),
         };
@@ -126,10 +126,11 @@ fn at_most_1000(count: i64, line: &Statement, notes: &mut Notes) -> i64 {
 /// An interval or a timeout, within Standin's limits.
 fn time(line: &Statement, seconds_max: u64, notes: &mut Notes) -> Duration {
     let (keyword, value) = (line.keyword(), quoted(line.first()));
-    let Some(time) = seconds(line.first()).filter(|time| *time > Duration::ZERO) else {
-        notes.mistake(line.place, format!("`{keyword}` takes seconds, not {value}: keepalived uses 1"));
-        return SECOND;
-    };
+    let time = seconds(line.first()).filter(|time| *time > Duration::ZERO).unwrap_or_else(|| {
+        let used = leading_number(line.first()).max(1).unsigned_abs();
+        notes.mistake(line.place, format!("`{keyword}` takes seconds, not {value}: keepalived uses {used}"));
+        Duration::from_secs(used)
+    });
     let limited = time.clamp(Duration::from_millis(100), Duration::from_secs(seconds_max));
     if limited != time {
         notes.add(

@@ -7,6 +7,7 @@ use super::super::probe::{Check, Probe};
 use super::blocks::Statement;
 use super::scripts::Defaults;
 use super::trackers::{List, Tracker, Weight};
+use super::values::leading_number;
 
 /// The largest change of a priority. A file's value that lowers it by more causes the state FAULT.
 const WEIGHT_MAX: i64 = 253;
@@ -127,7 +128,7 @@ impl Trackers {
 /// `NAME [weight NUMBER [reverse|noreverse]]`; none if keepalived ignores the line.
 fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight> {
     let words: Vec<&str> = line.words[1..].iter().map(String::as_str).collect();
-    let ["weight", value, ref rest @ ..] = words[..] else {
+    let ["weight", text, ref rest @ ..] = words[..] else {
         if !words.is_empty() {
             let what = "expected one name on a line, then `weight NUMBER`: keepalived 2.2.7 ignores the line, and so does the \
                 import";
@@ -135,12 +136,12 @@ fn weight(line: &Statement, default: Weight, notes: &mut Notes) -> Option<Weight
         }
         return words.is_empty().then_some(default);
     };
-    let value = value.parse().ok().filter(|value| (-254..=254).contains(value)).unwrap_or_else(|| {
-        let what =
-            format!("{} is not a weight from -254 to 254: keepalived uses {}", quoted(value), default.value);
+    let read = leading_number(text);
+    let value = if (-254..=254).contains(&read) { read } else { default.value };
+    if text.parse() != Ok(value) {
+        let what = format!("{} is not a weight from -254 to 254: keepalived uses {value}", quoted(text));
         notes.mistake(line.place, what);
-        default.value
-    });
+    }
     let is_reverse = match rest.first() {
         Some(&"reverse") => true,
         Some(&"noreverse") => false,

@@ -8,7 +8,7 @@ use standin_core::time::Duration;
 use super::super::notes::{Notes, quoted};
 use super::blocks::Statement;
 
-/// A whole number; none if keepalived ignores it.
+/// The whole number that a line's value begins with; `otherwise` if that is out of range.
 pub(super) fn number(
     statement: &Statement,
     within: RangeInclusive<i64>,
@@ -16,24 +16,34 @@ pub(super) fn number(
     notes: &mut Notes,
 ) -> i64 {
     let text = statement.first();
-    match text.parse() {
-        Ok(number) if within.contains(&number) => number,
-        _ => {
-            let (least, most) = within.into_inner();
-            let what = format!(
-                "`{}` takes a whole number from {least} to {most}, not {}: keepalived uses {otherwise}",
-                statement.keyword(),
-                quoted(text)
-            );
-            notes.mistake(statement.place, what);
-            otherwise
-        }
+    let read = leading_number(text);
+    let used = if within.contains(&read) { read } else { otherwise };
+
+    if !text.parse::<i64>().is_ok_and(|number| within.contains(&number)) {
+        let (least, most) = within.into_inner();
+        let what = format!(
+            "`{}` takes a whole number from {least} to {most}, not {}: keepalived uses {used}",
+            statement.keyword(),
+            quoted(text)
+        );
+        notes.mistake(statement.place, what);
     }
+    used
+}
+
+/// keepalived only warns of what follows most numbers, as in `-20;` or `2s`. Without a digit it reads 0.
+pub(super) fn leading_number(text: &str) -> i64 {
+    let rest = text
+        .strip_prefix(['+', '-'])
+        .unwrap_or(text)
+        .trim_start_matches(|letter: char| letter.is_ascii_digit());
+
+    text[..text.len() - rest.len()].parse::<i32>().map_or(0, i64::from)
 }
 
 /// Seconds, also parts of one; none if they are none.
 pub(super) fn seconds(text: &str) -> Option<Duration> {
-    let seconds: f64 = text.parse().ok()?;
+    let seconds: f64 = text.parse().ok().filter(|_| !text.contains(['e', 'E']))?;
     let micros = (0.0..=4_294.0 * 1_000.0).contains(&seconds).then(|| (seconds * 1e6).round() as u64)?;
     Some(Duration::from_micros(micros))
 }
@@ -50,13 +60,13 @@ pub(super) fn address(statement: &Statement, text: &str, notes: &mut Notes) -> O
     };
     let most = if address.is_ipv4() { 32 } else { 128 };
     let Some(bits) = bits else { return Some((address, most)) };
-    let read = bits.parse().ok().filter(|bits| *bits <= most);
-    if read.is_none() {
+    let used = u8::try_from(leading_number(bits)).ok().filter(|bits| *bits <= most).unwrap_or(most);
+    if bits.parse() != Ok(used) {
         let what = format!(
-            "{} is not a prefix length up to {most}: keepalived adds the address with /{most}",
+            "{} is not a prefix length up to {most}: keepalived adds the address with /{used}",
             quoted(bits)
         );
         notes.mistake(statement.place, what);
     }
-    Some((address, read.unwrap_or(most)))
+    Some((address, used))
 }
