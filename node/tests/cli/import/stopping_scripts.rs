@@ -61,6 +61,8 @@ fn a_script_is_followed_behind_any_wrapper() {
         "for hook in DIR/hooks/*; do \"$hook\"; done",
         "run-parts DIR/hooks",
         "echo DIR/halt | at now",
+        "cat DIR/halt | sh",
+        "ssh peer <<END\nDIR/halt\nEND",
         "echo 'systemctl stop keepalived' | sudo sh",
     ] {
         assert_reported("", lines, "controls keepalived");
@@ -98,6 +100,8 @@ fn a_name_that_is_known_only_at_run_time_is_reported() {
         "systemctl stop $(cat /etc/unit)",
         "read -r unit </etc/unit\npkill \"$unit\"",
         "systemctl stop $FROM_THE_ENVIRONMENT",
+        "COMMAND=$(cat /etc/command)\n$COMMAND",
+        "eval \"$ACTION\"",
         "end() { systemctl stop $1; }\nend 'nginx keepalived'",
     ] {
         assert_reported("", lines, "known only at run time");
@@ -124,6 +128,13 @@ fn data_and_other_services_are_not_reported() {
         ("", "TAG=keepalived\nUNIT=nginx\nsystemctl restart $UNIT"),
         ("", "for unit in nginx haproxy; do systemctl start $unit; done"),
         ("", "kill $(cat /run/nginx.pid)"),
+        ("", "SERVICE=nginx\nservice $SERVICE status\nservice $SERVICE start"),
+        ("", "DATE=$(which date)\nnow=$($DATE)\n[[ -n $now && $now != 0 ]]"),
+        ("", "cat <<END >>/tmp/log\n/no/disk is full\n$HOSTNAME is down\nEND"),
+        (
+            "",
+            "#!/usr/bin/python3\ngetLogger('keepalived')\nrun(['systemctl', 'restart', 'nginx'], check=True)",
+        ),
     ] {
         assert_eq!(notes(arguments, lines), [], "{lines}");
     }

@@ -150,6 +150,12 @@ fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: 
         );
         notes.add(Kind::Different, line.place, what);
     }
+    if let (Some(place), None) = (&found.runs_unknown, &found.controls) {
+        let what = format!(
+            "{place} runs a command that is known only at run time. The import assumes that it does not stop keepalived"
+        );
+        notes.add(Kind::Minor, line.place, what);
+    }
     if let Some(place) = &found.signals_parent {
         let what =
             format!("{place} signals its parent, which is no longer keepalived: use `pkill -x keepalived`");

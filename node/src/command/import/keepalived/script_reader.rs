@@ -29,7 +29,7 @@ const TRACED_MAX: usize = 100;
 const PREFIXES: &str = "if then elif else while until do ! { export local readonly declare";
 /// Programs that control or find a service or a process by its name.
 const MANAGERS: &str = "systemctl service rc-service invoke-rc.d initctl supervisorctl sv svc monit start-stop-daemon \
-                        killall pkill killproc pidof pgrep";
+                        docker podman killall pkill killproc pidof pgrep";
 const QUERIES: &str = "ps pgrep pidof pidofproc grep egrep awk systemctl service status";
 const VERBS: &str = "kill killall pkill killproc stop start restart reload disable mask down freeze";
 /// A word with one of these is a command of its own.
@@ -48,6 +48,8 @@ pub(super) struct Findings {
     pub(super) unread: BTreeMap<String, String>,
     /// The first place that stops something whose name is known only at run time.
     pub(super) stops_unknown: Option<String>,
+    /// The first place that runs a command which is known only at run time.
+    pub(super) runs_unknown: Option<String>,
     /// Programs that a script calls, which this machine lacks, and whose paths are those of installed software.
     pub(super) absent_tools: BTreeSet<String>,
     /// The first place that signals `$PPID`.
@@ -65,6 +67,7 @@ pub(super) fn read(command: &str) -> Findings {
     let mut reader = Reader::default();
     reader.line(command, At { is_shell: true, ..At::default() });
     reader.trace_targets();
+    reader.trace_programs();
     if reader.has_own_script || !reader.found.unread.is_empty() {
         reader.found.effects = reader.found.effects.max(Effects::Possible);
     }
@@ -99,6 +102,8 @@ struct Reader {
     variables: Variables,
     targets: Vec<Target>,
     passed: Passed,
+    /// The variables that are run as commands, each with its first place.
+    programs: BTreeMap<String, String>,
     files: BTreeSet<PathBuf>,
     bytes: u64,
     has_own_script: bool,
@@ -141,6 +146,19 @@ struct At<'a> {
     has_query: bool,
     /// It has a command that runs its input, so what it prints is more than text.
     runs_input: bool,
+    /// It is in a here-document that no shell gets.
+    is_text: bool,
+    /// It has a shell's test or arithmetic, whose parts look like commands.
+    has_expression: bool,
+    /// In another language than the shell's, its strings are not all that it passes.
+    has_variable: bool,
+}
+
+impl At<'_> {
+    /// Whether only what plainly names keepalived is worth a note here.
+    fn is_quiet(self) -> bool {
+        self.is_system || self.is_text
+    }
 }
 
 impl Reader {
@@ -152,7 +170,8 @@ impl Reader {
         }
         let (commands, substitutions) = split(text);
         let mut words = commands.iter().flatten().flat_map(|word| word.split(|c: char| !c.is_alphanumeric()));
-        at.has_query |= words.clone().any(|word| is_in(QUERIES, word));
+        at.has_query |= words.clone().any(|word| is_in(QUERIES, word) || is_in(MANAGERS, word));
+        at.has_expression |= text.contains("[[") || text.contains("((");
         at.has_verb |= words.any(|word| is_in(VERBS, word));
         at.runs_input |= at.is_shell && commands.iter().skip(1).any(|words| runs_input(words));
         substitutions.iter().for_each(|inner| self.line(inner, at));
@@ -170,6 +189,11 @@ impl Reader {
             }
             return;
         }
+        if program == "cat" && at.runs_input {
+            for word in &words[1..] {
+                self.argument(word, at);
+            }
+        }
         // The identifier for the journal is only text, but a command may follow it.
         if let ("systemd-cat", [_, "-t" | "--identifier", _, ..]) = (program, &words[..]) {
             words.drain(1..3);
@@ -180,7 +204,7 @@ impl Reader {
             && (words.contains(&"-0") || words.windows(2).any(|two| two == ["-s", "0"]));
         if has_verb && !only_asks && !at.is_system {
             self.found.effects = Effects::Known;
-            if words.contains(&"$PPID") {
+            if words.iter().any(|word| is_in("$PPID ${PPID} ppid= os.getppid", word)) {
                 self.found.signals_parent = Some(self.place(at));
             }
         }
@@ -204,7 +228,7 @@ impl Reader {
             let sleep = seconds(time.trim_end_matches('s')).map(|time| (time, self.place(at)));
             self.found.sleep = self.found.sleep.take().max(sleep);
         }
-        if !at.is_system {
+        if !at.is_quiet() {
             self.note_target(written, &words, At { has_verb: has_verb && !only_asks, ..at });
             if at.is_shell && program != "systemd-cat" {
                 self.note_passed(&expanded);
@@ -251,7 +275,7 @@ impl Reader {
         let written = if at.is_shell && !words.contains(&"xargs") { Some(written.join(" ")) } else { None };
         let is_open = match &written {
             Some(text) => text.contains('$') && (at.has_verb || is_manager),
-            None => at.has_verb && (at.is_shell || is_manager),
+            None => at.has_verb && (at.is_shell || (is_manager && at.has_variable)),
         };
         if is_open {
             self.targets.push(Target { place: self.place(at), written, has_verb: at.has_verb, is_manager });
@@ -289,6 +313,14 @@ impl Reader {
         }
     }
 
+    fn trace_programs(&mut self) {
+        // What two programs share is followed for the first, and one finding is enough.
+        let mut visited = BTreeSet::new();
+        let unknown =
+            self.programs.iter().find(|(word, _)| self.variables.origins(word, &mut visited).has_unknown);
+        self.found.runs_unknown = unknown.map(|(_, place)| place.clone());
+    }
+
     /// Reads the scripts and the quoted commands that a command runs.
     fn calls(&mut self, written: &[String], at: At<'_>) {
         let mut words = Vec::new();
@@ -310,6 +342,12 @@ impl Reader {
             match role {
                 Role::Other => {}
                 Role::Program | Role::Script if is_command => self.line(word, at),
+                Role::Program if word.starts_with('$') && !word.contains('/') && !has_script_suffix(word) => {
+                    if at.is_shell && !at.is_quiet() && !at.has_expression {
+                        let place = self.place(at);
+                        self.programs.entry(word.clone()).or_insert(place);
+                    }
+                }
                 Role::Program | Role::Script => self.follow(word, role, at),
                 Role::Argument if at.is_system => {}
                 Role::Argument if runs_directory && word.starts_with(['/', '$']) => {
@@ -353,14 +391,16 @@ impl Reader {
             || is_script
             || (role == Role::Program && at.is_shell && !word.contains(['=', ':', '<']));
 
-        for path in matching_files(path) {
+        // `service` has a loop over all init scripts.
+        let paths = if at.is_quiet() { vec![path] } else { matching_files(path) };
+        for path in paths {
             let is_data = path.is_file() && !is_executable(&path);
             if is_data && !is_interpreted && at.file.is_some() {
                 continue;
             }
             let Err(error) = self.file(&path, at) else { continue };
             // keepalived's own files have been reported as such.
-            if !is_called || at.is_system || names_keepalived(word, false) {
+            if !is_called || at.is_quiet() || names_keepalived(word, false) {
                 continue;
             }
 
@@ -407,25 +447,41 @@ impl Reader {
             Some(first) => first.contains("sh"),
             None => path.extension().is_none_or(|end| !is_in("py pl rb", &end.to_string_lossy())),
         };
-        let mut whole = String::new();
-        for (part, line) in text.lines().chain([""]).zip(1..) {
-            // Outside a shell, a name can reach a variable only from a string.
-            if !is_shell
-                && part
-                    .split(['"', '\''])
-                    .skip(1)
-                    .step_by(2)
-                    .any(|text| !text.contains(' ') && is_service_name(text))
-            {
-                self.passed = Passed::Alone;
-            }
-            whole += part.trim_end_matches('\\');
-            if !part.ends_with('\\') || part.trim_start().starts_with('#') {
-                let at = At { file: Some(path), line, depth: at.depth, is_shell, is_system, ..At::default() };
-                self.line(&std::mem::take(&mut whole), at);
-            }
+
+        // The distribution's scripts have variables of their own.
+        let callers = (is_system && !at.is_system).then(|| std::mem::take(&mut self.variables));
+        self.lines(&text, At { file: Some(path), depth: at.depth, is_shell, is_system, ..At::default() });
+        if let Some(callers) = callers {
+            self.variables = callers;
         }
         Ok(())
+    }
+
+    fn lines(&mut self, text: &str, start: At<'_>) {
+        let mut whole = String::new();
+        let mut text_ends_at = None;
+        for (part, line) in text.lines().chain([""]).zip(1..) {
+            whole += part.trim_end_matches('\\');
+            if part.ends_with('\\') && !part.trim_start().starts_with('#') {
+                continue;
+            }
+
+            let whole = std::mem::take(&mut whole);
+            let mut at = At { line, is_text: text_ends_at.is_some(), ..start };
+            if !at.is_shell {
+                at.has_variable = has_variable(&whole);
+                // Outside a shell, a name can reach a variable only from a string.
+                let mut strings = whole.split(['"', '\'']).skip(1).step_by(2);
+                if strings.any(|string| !string.contains(' ') && is_service_name(string)) {
+                    self.passed = Passed::Alone;
+                }
+            } else if at.is_text {
+                text_ends_at.take_if(|end| end == whole.trim());
+            } else {
+                text_ends_at = end_of_text(&whole);
+            }
+            self.line(&whole, at);
+        }
     }
 
     fn place(&self, at: At<'_>) -> String {
@@ -435,6 +491,22 @@ impl Reader {
             Some(file) => format!("line {} of {} (used by {})", at.line, shown(file), shown(&self.outermost)),
         }
     }
+}
+
+/// Whether a line of Python or Perl has more than constant strings, from its first string on.
+fn has_variable(line: &str) -> bool {
+    let mut between = line.split(['"', '\'']).step_by(2).skip(1).flat_map(|code| code.split(','));
+    line.contains(['{', '%', '$'])
+        || between.any(|code| code.contains(char::is_alphabetic) && !code.contains('='))
+}
+
+/// The last line of the here-document that a line begins, unless a shell may get that.
+fn end_of_text(line: &str) -> Option<String> {
+    let (before, after) = line.split_once("<<")?;
+    let end = after.trim_start_matches(['-', ' ', '"', '\'']).split(|letter| !is_name(letter)).next()?;
+    let is_run = line.split([' ', '|', '\t']).any(runs_commands);
+    let is_document = end.starts_with(char::is_alphabetic) && !before.contains(['#', '(']);
+    (is_document && !is_run).then(|| end.to_owned())
 }
 
 /// Whether a command runs what it reads, or makes arguments of it.
@@ -507,7 +579,11 @@ fn split(line: &str) -> (Vec<Vec<String>>, Vec<String>) {
                 });
                 let inner: String = inner.collect();
                 // The output may be a process ID that is killed later.
-                word += if names_keepalived(&inner, false) { "$keepalived" } else { OUTPUT };
+                word += if names_keepalived(&inner, false) {
+                    "$keepalived"
+                } else {
+                    inner.strip_prefix("which ").or(inner.strip_prefix("command -v ")).unwrap_or(OUTPUT)
+                };
                 substitutions.extend((!inner.starts_with('(')).then_some(inner));
             }
             (None, '"' | '\'') => quote = Some(letter),
