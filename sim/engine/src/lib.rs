@@ -19,6 +19,8 @@ mod circumstances;
 pub mod cli;
 mod cutoff;
 #[doc(hidden, alias = "internal")]
+pub mod episodes;
+#[doc(hidden, alias = "internal")]
 pub mod explanation;
 #[doc(hidden, alias = "internal")]
 pub mod fan_out;
@@ -44,6 +46,8 @@ pub mod test;
 #[cfg(test)]
 mod test_protocol;
 pub mod trace;
+#[doc(hidden, alias = "internal")]
+pub mod units;
 pub mod world;
 
 /// `test_protocol` is shared with the tests of `standin-sim`, so it refers to this crate by name.

@@ -14,6 +14,7 @@ use standin_base::rng::Rng;
 use standin_base::time::Duration;
 
 use self::fault_families::general;
+use crate::units::{counted, long};
 use crate::world::fault::Fault;
 use crate::world::time::Moment;
 
@@ -84,6 +85,19 @@ pub struct Plan<A> {
     pub families: Vec<&'static str>,
     /// When everything is healed; liveness is demanded some time after.
     pub heal_at: Moment,
+}
+
+impl<A> Plan<A> {
+    /// `4 nodes, 5 random faults within 40s of simulated time`
+    pub(crate) fn size_in_words(&self, nodes: u32) -> String {
+        let faults = self.steps.iter().filter(|step| step.family.is_some()).count();
+        format!(
+            "{}, {} within {} of simulated time",
+            counted(nodes.into(), "node"),
+            counted(faults as u64, "random fault"),
+            long(Duration(self.heal_at.0)),
+        )
+    }
 }
 
 /// A kind of fault that a seed may draw.

@@ -6,8 +6,10 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use standin_recording::events::{Event, Explanation, Logged};
 use standin_recording::{printable, utc};
+use standin_sim_engine::units::counted;
+pub(super) use standin_sim_engine::units::in_millis as time;
 
-use super::downtime::Outage;
+use super::downtime::{Outage, SharedOutage};
 use super::fault::Fault;
 use super::faults::seconds;
 use super::load::other_build;
@@ -86,6 +88,7 @@ impl Incident<'_> {
             rows.iter()
                 .for_each(|row| _ = writeln!(out, "  {:<4}{:<width$}  {row}", id.to_string(), host.name));
         }
+        let _ = writeln!(out, "{}.", self.size());
 
         let entries = self.entries();
         let first = entries
@@ -112,22 +115,35 @@ impl Incident<'_> {
 
         let outages = self.outages();
         out += if outages.is_empty() { "\nNo address was down.\n" } else { "\nDowntime:\n" };
-        for (addresses, outage) in outages.iter().take(OUTAGES_MAX) {
-            let bound = if outage.at_most { "<= " } else { "" };
-            let (length, from, how) = (seconds(outage.length()), time(outage.from), self.course(outage));
-            let _ = writeln!(out, "  {}: {bound}{length} at {from}, {how}", listed(addresses));
+        for shared in outages.iter().take(OUTAGES_MAX) {
+            let _ = writeln!(
+                out,
+                "  {}: {} at {}, {}",
+                listed(&shared.addresses),
+                shared.length("<="),
+                time(shared.longest.from),
+                self.course(&shared.longest)
+            );
         }
         if outages.len() > OUTAGES_MAX {
             let _ = writeln!(out, "  ({} more: see --json)", outages.len() - OUTAGES_MAX);
         }
-        if outages.iter().any(|(_, it)| {
-            it.before.is_some_and(|host| !self.covered(host).contains(it.from.0.saturating_sub(1)))
-        }) {
+        if outages
+            .iter()
+            .map(|shared| &shared.longest)
+            .any(|it| it.before.is_some_and(|host| !self.covered(host).contains(it.from.0.saturating_sub(1))))
+        {
             out += "  For a host without a recording, downtime counts from its last heartbeat.\n";
         }
         out.extend(self.downtime_caveat().map(|caveat| format!("  {caveat}.\n")));
         out.extend(self.unseen_caveat().map(|caveat| format!("  {caveat}.\n")));
         out + "\n" + &self.verdict() + "\n"
+    }
+
+    /// `3 hosts, 1 fault in 20.675 s`
+    pub(super) fn size(&self) -> String {
+        let hosts = counted(self.len().into(), "host");
+        format!("{hosts}, {} in {}", count_faults(self.reported_faults()), seconds(self.end.0))
     }
 
     /// A warning if a host that was neither recorded nor heard may have served an address during its outage.
@@ -275,32 +291,40 @@ impl Incident<'_> {
         words + &other_build(&run.part.header).map(|other| format!("; {other}")).unwrap_or_default()
     }
 
-    /// Each with the addresses that it has hit alike, in the order of time. Its times are those of the longest.
-    pub(super) fn outages(&self) -> Vec<(Vec<IpAddr>, Outage)> {
+    /// Each with the addresses that it has hit alike, in the order of time.
+    pub(super) fn outages(&self) -> Vec<SharedOutage> {
         let mut all: Vec<_> = self
             .addresses
             .iter()
             .flat_map(|one| one.outages.iter().map(|outage| (one.address, outage.clone())))
             .collect();
         all.sort_by_key(|(_, outage)| outage.from);
-        let mut groups: Vec<(Vec<IpAddr>, Outage)> = Vec::new();
+
+        let mut groups: Vec<SharedOutage> = Vec::new();
         for (address, new) in all {
             let is_near = |one: Moment, other: Moment| one.0.abs_diff(other.0) <= 20_000;
-            let mut recent = groups.iter_mut().rev().take_while(|(_, known)| is_near(known.from, new.from));
-            match recent.find(|(_, it)| {
-                is_near(it.to, new.to)
-                    && (it.before, &it.during, it.after) == (new.before, &new.during, new.after)
-            }) {
-                Some((addresses, known)) => {
-                    addresses.push(address);
-                    if new.length() > known.length() {
-                        *known = new;
+            let is_alike = |known: &Outage| {
+                is_near(known.to, new.to)
+                    && (known.before, &known.during, known.after, known.at_most)
+                        == (new.before, &new.during, new.after, new.at_most)
+            };
+            let mut recent =
+                groups.iter_mut().rev().take_while(|group| is_near(group.longest.from, new.from));
+            match recent.find(|group| is_alike(&group.longest) && !group.addresses.contains(&address)) {
+                Some(group) => {
+                    group.addresses.push(address);
+                    group.shortest = group.shortest.min(new.length());
+                    if new.length() > group.longest.length() {
+                        group.longest = new;
                     }
                 }
-                None => groups.push((vec![address], new)),
+                None => groups.push(SharedOutage::new(address, new)),
             }
         }
-        groups.iter_mut().for_each(|(addresses, _)| addresses.sort_unstable());
+
+        for group in &mut groups {
+            group.addresses.sort_unstable();
+        }
         groups
     }
 
@@ -407,9 +431,15 @@ fn outage_to_json(outage: &Outage) -> Value {
     object
 }
 
-/// Seconds with milliseconds.
-pub(super) fn time(at: Moment) -> String {
-    format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
+/// `1 fault`, or `1 fault and 2 operator actions`.
+fn count_faults<'a>(all: impl Iterator<Item = &'a Fault>) -> String {
+    let (actions, faults): (Vec<_>, Vec<_>) = all.partition(|fault| fault.is_operator_action());
+    let faults = counted(faults.len() as u64, "fault");
+    if actions.is_empty() {
+        faults
+    } else {
+        format!("{faults} and {}", counted(actions.len() as u64, "operator action"))
+    }
 }
 
 pub(super) fn listed(addresses: &[IpAddr]) -> String {
@@ -421,4 +451,19 @@ pub(super) fn listed(addresses: &[IpAddr]) -> String {
 
 fn joined(all: &[impl ToString]) -> String {
     all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::fault::{Kind, Statement};
+    use super::*;
+
+    #[test]
+    fn what_an_operator_has_asked_for_is_no_fault() {
+        let request = |verb| Kind::Request(Statement { verb, arguments: "n0".to_owned() });
+        let kinds = [request("pause-moves"), Kind::Stall, request("resume-moves"), Kind::Drained(HostId(1))];
+        let all = kinds.map(|kind| Fault::on(HostId(0), 0, kind));
+
+        assert_eq!(count_faults(all.iter()), "1 fault and 3 operator actions");
+    }
 }

@@ -6,7 +6,9 @@ use std::net::IpAddr;
 
 use standin_recording::events::Move;
 use standin_recording::record::Record;
+use standin_sim_engine::units::range;
 
+use super::faults::seconds;
 use super::spans::Spans;
 use super::{DaemonRun, Incident};
 use crate::world::ids::HostId;
@@ -36,6 +38,31 @@ pub(super) struct Outage {
 impl Outage {
     pub(super) const fn length(&self) -> u64 {
         self.to.since(self.from).0
+    }
+}
+
+/// Outages that have hit several addresses alike.
+#[derive(Clone, Debug)]
+pub(super) struct SharedOutage {
+    pub(super) addresses: Vec<IpAddr>,
+    pub(super) longest: Outage,
+    /// The length of the shortest.
+    pub(super) shortest: u64,
+}
+
+impl SharedOutage {
+    pub(super) fn new(address: IpAddr, outage: Outage) -> Self {
+        Self { addresses: vec![address], shortest: outage.length(), longest: outage }
+    }
+
+    /// `0.444 s` or `0.444 s to 0.450 s`. A mere bound follows the words `at_most`.
+    pub(super) fn length(&self, at_most: &str) -> String {
+        let longest = seconds(self.longest.length());
+        if self.longest.at_most {
+            format!("{at_most} {longest}")
+        } else {
+            range(seconds(self.shortest), longest)
+        }
     }
 }
 

@@ -94,6 +94,11 @@ impl Fault {
         !matches!(self.kind, Kind::AddressVanished(_) | Kind::Request(_))
     }
 
+    /// Whether an operator has asked for it, so that nothing has failed.
+    pub(super) const fn is_operator_action(&self) -> bool {
+        matches!(self.kind, Kind::Request(_) | Kind::Drained(_))
+    }
+
     /// Whether it has not ended, and would end together with a fault of this kind on this host.
     pub(super) fn is_open(&self, host: HostId, kind: &Kind) -> bool {
         let is_same = match (&self.kind, kind) {

@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use rustc_hash::FxHashMap;
 use standin_core::time::Duration;
 
-use super::account::listed;
+use super::account::{listed, time};
 use super::align::{Message, Stamp};
-use super::downtime::Outage;
+use super::downtime::{Outage, SharedOutage};
 use super::faults::seconds;
 use super::trace::{columns, message_in_words};
 use super::words::Step;
@@ -20,7 +20,9 @@ use crate::trace::Line;
 use crate::world::availability::history::Sighting;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
-use standin_sim_engine::page::{Arrow, Heading, Recorded, Summary, Tone, write_recorded};
+use standin_sim_engine::page::{
+    Arrow, Heading, Interval, Recorded, Reported, ServiceFigures, Stretch, Summary, Tone, write_recorded,
+};
 
 /// The times around the incident at which the page has each host's state, in milliseconds.
 const STATE_TIMES: [i64; 7] = [-2_000, -500, 0, 250, 500, 1_000, 3_000];
@@ -67,7 +69,6 @@ impl Incident<'_> {
             caveat: (!caveats.is_empty()).then(|| caveats.join(". ")),
             result: format!("{effect} Faults are inferred from what the nodes saw. {}", self.verdict()),
             invariants: Vec::new(),
-            downtime: None,
             exits: Vec::new(),
         };
         let recorded = Recorded {
@@ -75,6 +76,8 @@ impl Incident<'_> {
             focus: (Moment(from.0.saturating_sub(SHOWN.0)), (to + SHOWN.1).min(self.end)),
             cursor,
             began: self.began,
+            reported: self.reported(),
+            stretches: self.outages().iter().map(|shared| self.stretch(shared)).collect(),
             removed: self
                 .addresses
                 .iter()
@@ -92,6 +95,37 @@ impl Incident<'_> {
         )
     }
 
+    /// The outages of each address, as the account has them.
+    fn reported(&self) -> Reported {
+        let mut reported = Reported { size: self.size(), ..Reported::new(|length| seconds(length.0)) };
+        for holders in &self.addresses {
+            let mut figures = ServiceFigures::default();
+            for outage in &holders.outages {
+                let length = SharedOutage::new(holders.address, outage.clone()).length("at most");
+                let interval = Interval { from: outage.from, to: outage.to, lasted: format!("for {length}") };
+                if outage.during.is_empty() {
+                    figures.outages.push(interval);
+                } else {
+                    figures.split_brains.push(interval);
+                }
+            }
+            reported.addresses.insert(holders.address.to_string(), figures);
+        }
+        reported
+    }
+
+    fn stretch(&self, shared: &SharedOutage) -> Stretch {
+        let Outage { from, to, during, .. } = &shared.longest;
+        Stretch {
+            from: *from,
+            to: *to,
+            at: format!("{} ({} UTC)", time(*from), &self.utc(*from)[11..]),
+            length: shared.length("<="),
+            services: listed(&shared.addresses),
+            holders: (!during.is_empty()).then(|| self.names(during)),
+        }
+    }
+
     /// The worst outage of the incident that the file was saved for, or else of all, and its cause.
     fn headline(&self) -> Headline {
         let (outages, focus) = (self.outages(), self.focus());
@@ -101,26 +135,27 @@ impl Incident<'_> {
                     || !outage.during.is_empty()
                     || self.cause_of(outage).is_some())
         };
-        let worst = outages
+        let shared = outages
             .iter()
-            .filter(|(_, it)| is_meant(it))
-            .max_by_key(|(_, it)| (it.during.len(), it.length()));
+            .filter(|shared| is_meant(&shared.longest))
+            .max_by_key(|shared| (shared.longest.during.len(), shared.longest.length()));
+        let worst = shared.map(|shared| &shared.longest);
         let latest = || self.reported_faults().filter(|fault| fault.at <= focus).last();
-        let cause = worst.map_or_else(latest, |(_, outage)| self.cause_of(outage));
+        let cause = worst.map_or_else(latest, |outage| self.cause_of(outage));
         let at = cause.map_or(focus, |fault| fault.at);
-        let (from, to) = worst.map_or((at, at), |(_, outage)| (outage.from, outage.to));
-        let cursor = worst.map_or(at, |(_, it)| if it.after.is_some() { it.to } else { it.released });
+        let (from, to) = worst.map_or((at, at), |outage| (outage.from, outage.to));
+        let cursor = worst.map_or(at, |it| if it.after.is_some() { it.to } else { it.released });
         let unknown = if worst.is_some() { "Cause not recorded" } else { "No fault found" };
         let what = cause.map_or_else(|| unknown.into(), |fault| capitalised(&self.beginning(fault).text()));
-        let effect = worst.map_or_else(
+        let effect = shared.map_or_else(
             || "No address failed over.".into(),
-            |(addresses, outage)| {
+            |shared| {
+                let outage = &shared.longest;
                 let state = if outage.during.is_empty() { "down" } else { "on several hosts" };
-                let bound = if outage.at_most { "at most " } else { "" };
                 format!(
-                    "{}: {state} for {bound}{}, {}.",
-                    listed(addresses),
-                    seconds(outage.length()),
+                    "{}: {state} for {}, {}.",
+                    listed(&shared.addresses),
+                    shared.length("at most"),
                     self.course(outage)
                 )
             },

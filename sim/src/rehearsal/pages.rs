@@ -4,13 +4,14 @@
 use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::io;
+use std::net::IpAddr;
 
 use standin_core::time::Duration;
 use standin_sim_engine::explanation::Explanation;
 
 use super::report::{COLUMNS, Figures, Rating, Report, Row};
 use super::troubles::Trouble;
-use super::{Cluster, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
+use super::{Cluster, Outage, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
 use standin_sim_engine::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
@@ -65,6 +66,8 @@ pub(super) struct Timeline {
     pub(super) links: Vec<(String, String)>,
     pub(super) since: Moment,
     pub(super) mended: Option<Moment>,
+    /// An address that clients behind the gateway cannot reach until the repair. The simulated client is on the link.
+    pub(super) unrouted: Option<IpAddr>,
 }
 
 impl<K: Rehearsable> Rehearsal<K> {
@@ -106,6 +109,7 @@ impl<K: Rehearsable> Rehearsal<K> {
                     links,
                     since: trouble.since,
                     mended: trouble.mended.map(|mended| mended + wait),
+                    unrouted: None,
                 };
                 pages.push((file, page.write(cluster, &[], outcome)?));
             }
@@ -127,7 +131,16 @@ impl<K: Rehearsable> Rehearsal<K> {
         outcome: &Outcome,
     ) -> io::Result<(String, Vec<u8>)> {
         let (title, caption) = (title.to_owned(), "What clients see".to_owned());
-        let page = Timeline { title, figures, runs: 1, caption, links: Vec::new(), since, mended: None };
+        let page = Timeline {
+            title,
+            figures,
+            runs: 1,
+            caption,
+            links: Vec::new(),
+            since,
+            mended: None,
+            unrouted: None,
+        };
         Ok((INDEX.to_owned(), page.write(self.cluster(), self.assumed(), outcome.clone())?))
     }
 
@@ -209,8 +222,14 @@ impl Timeline {
         assumed: &[String],
         mut outcome: Outcome,
     ) -> io::Result<Vec<u8>> {
-        let Self { title, figures, runs, caption, links, since, mended } = self;
-        let table = by_address(&seen(&outcome, since, mended));
+        let Self { title, figures, runs, caption, links, since, mended, unrouted } = self;
+        let seen = seen(&outcome, since, mended);
+        let mut table = by_address(&seen);
+        if let Some(unrouted) = seen.iter().find(|seen| Some(seen.address) == unrouted) {
+            add_routed_clients(&mut table, *unrouted);
+        }
+        let reported = timeline::lane_figures(&outcome, &seen, since, mended);
+
         let begin = timeline::split_downtime(&mut outcome, since);
         timeline::reword(cluster, &mut outcome);
         let scope = if runs > 1 { format!(" These are the worst of {runs} runs.") } else { String::new() };
@@ -224,11 +243,10 @@ impl Timeline {
             ..Summary::of(&outcome, &Explanation::default())
         };
         let begin = (outcome.verdict == Verdict::Passed).then_some(Moment(begin.0.saturating_sub(LEAD_IN.0)));
-        let extra =
-            ForOperators { hosts: cluster.host_names(), caption, table, links, assumed, begin, mended };
+        let extra = ForOperators { hosts: cluster.host_names(), caption, table, links, assumed, begin };
         let mut html = Vec::new();
         let heading = Heading { title: &title, again: COMMAND, traced: COMMAND };
-        page::write_with(heading, summary, extra, &outcome, &mut html)?;
+        page::write_with(heading, summary, extra, &reported, &outcome, &mut html)?;
         Ok(html)
     }
 }
@@ -248,6 +266,20 @@ fn by_address(seen: &[Seen]) -> Vec<[String; 4]> {
         }
     }
     table
+}
+
+/// Puts a line for the clients behind the gateway first, and says whom the other lines are about.
+fn add_routed_clients(table: &mut Vec<[String; 4]>, on_link: Seen) {
+    for [.., addresses] in &mut table[1..] {
+        *addresses += " for clients on the link";
+    }
+
+    let routed = Seen { out: Outage::UntilMended, ..on_link };
+    let [downtime, split_brain, moves] = Figures::of(&[routed], true, None).cells();
+    table.insert(
+        1,
+        [downtime, split_brain, moves, format!("{} for clients behind the gateway", routed.address)],
+    );
 }
 
 const fn tone(rating: Rating) -> Tone {

@@ -3,9 +3,12 @@
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
+use standin_sim_engine::episodes::{self, Change};
+use standin_sim_engine::page::{Interval, Reported, ServiceFigures};
 
+use super::report::{Figures, in_cell, in_words, rounded};
 use super::troubles::UNCHECKED;
-use super::{Cluster, name_hosts};
+use super::{Cluster, Outage, Seen, name_hosts};
 use crate::outcome::Outcome;
 use crate::recording::Recording;
 use crate::world::availability::history::Sighting;
@@ -154,15 +157,66 @@ pub(super) fn insert_wait(outcome: &mut Outcome, since: Moment, time: Duration) 
     }
 }
 
-/// Splits each downtime that began before `since`, from which on it counts. Returns when the first of them began.
+/// Splits each downtime and each split brain that began before `since`, from which on it counts. Returns when the first of them began.
 pub(super) fn split_downtime(outcome: &mut Outcome, since: Moment) -> Moment {
     let mut begin = since;
     for (_, history) in outcome.recording.iter_mut().flat_map(|recording| &mut recording.addresses) {
         let next = history.partition_point(|seen| seen.at <= since);
-        if let Some(seen) = history[..next].last().filter(|seen| seen.by.is_none() && seen.at < since) {
+        if let Some(seen) = history[..next].last()
+            && seen.at < since
+            && (seen.by.is_none() || seen.answering.len() > 1)
+        {
             begin = begin.min(seen.at);
             history.insert(next, Sighting { at: since, ..seen.clone() });
         }
     }
     begin
+}
+
+/// The labels of each address's lane, counted and worded like the table. `seen` has the figures of the same run.
+pub(super) fn lane_figures(
+    outcome: &Outcome,
+    seen: &[Seen],
+    since: Moment,
+    mended: Option<Moment>,
+) -> Reported {
+    let end = Moment(outcome.simulated.0);
+    let histories = outcome.recording.iter().flat_map(|recording| &recording.addresses);
+
+    let mut reported = Reported::new(rounded);
+    for ((address, history), seen) in histories.zip(seen) {
+        let totals = Figures::of(&[*seen], true, None).in_words();
+        let mut figures = ServiceFigures { totals: Some(totals), ..ServiceFigures::default() };
+
+        let earlier = &history[..history.partition_point(|sighting| sighting.at < since)];
+        for episode in
+            episodes::harm(earlier, since).into_iter().chain(episodes::harm_since(history, since, end))
+        {
+            let lasted = match Outage::of(&episode, mended, end) {
+                Outage::UntilMended => in_cell(Outage::UntilMended),
+                other @ (Outage::For(_) | Outage::ForGood) => in_words(other),
+            };
+            let interval = Interval { from: episode.from, to: episode.to, lasted };
+            if episode.change == Change::SplitBrain {
+                figures.split_brains.push(interval);
+            } else {
+                figures.outages.push(interval);
+            }
+        }
+        reported.addresses.insert(address.to_string(), figures);
+    }
+    reported
+}
+
+impl Outage {
+    /// How long an outage or a split brain counts. A split brain that outlasts the run counts with its length.
+    fn of(episode: &episodes::Episode, mended: Option<Moment>, end: Moment) -> Self {
+        if episode.change == Change::Outage && episode.to == end {
+            Self::ForGood
+        } else if mended.is_some_and(|mended| episode.from < mended && episode.to >= mended) {
+            Self::UntilMended
+        } else {
+            Self::For(episode.length())
+        }
+    }
 }

@@ -10,7 +10,9 @@ use standin_sim::scenario::command::prepare;
 use standin_sim::scenario::run::play_in;
 use standin_sim::world::time::Moment;
 use standin_sim_ctdb::CtdbKit;
-use standin_sim_engine::page::{Heading, Recorded, Summary, write, write_recorded};
+use standin_sim_engine::page::{
+    Heading, Recorded, Reported, ServiceFigures, Stretch, Summary, write, write_recorded,
+};
 
 use crate::browser::{Browser, Key, Screen};
 use crate::temporary;
@@ -45,7 +47,7 @@ fn a_page_knows_hosts_faults_leaders_and_what_clients_saw() {
     let data: Value = serde_json::from_str(data.expect("the page has its data").0).expect("it is JSON");
     let second = 1_000_000;
 
-    let power = json!({"at": 60 * second, "until": 110 * second, "text": "power-off n1", "hosts": [1]});
+    let power = json!({"at": 60 * second, "until": 110 * second, "lasted": "for 50s", "text": "power-off n1", "hosts": [1]});
     assert_eq!(data["faults"][1], power);
     assert_eq!(data["faults"].as_array().map(Vec::len), Some(2), "what ends a fault is no other");
     let off = json!([60 * second, "#"]);
@@ -58,7 +60,13 @@ fn a_page_knows_hosts_faults_leaders_and_what_clients_saw() {
     let worst = &data["stretches"][0];
     let longest = outcome.addresses.iter().map(|one| one.out.longest.0).max();
     assert_eq!(worst["to"].as_u64().zip(worst["from"].as_u64()).map(|(to, from)| to - from), longest);
-    assert_eq!((&worst["from"], &worst["hosts"]), (&json!(60 * second), &json!([1])));
+    assert_eq!(worst["from"], 60 * second);
+    // A scenario's page is as exact as its report.
+    let line = outcome.addresses.iter().max_by_key(|seen| seen.out.longest).unwrap().to_string();
+    assert!(
+        line.contains(&format!(" {} at 60.000000", worst["length"].as_str().unwrap())),
+        "{line}\n{worst}"
+    );
     let focus: Vec<u64> = data["focus"].as_array().into_iter().flatten().filter_map(Value::as_u64).collect();
     assert!(focus[0] < 60 * second && focus[1] - focus[0] == 60 * second, "{focus:?}");
 }
@@ -94,7 +102,19 @@ const TICKS: &str = "{
 /// The story as if it was recorded around midnight, and all addresses were removed when the power failed.
 fn incident_page(outcome: &Outcome) -> String {
     let at = |seconds: u64| Moment(seconds * 1_000_000);
+    let mut reported = Reported::new(|length| length.to_string());
+    reported.addresses.extend((10..13).map(|last| (format!("10.1.0.{last}"), ServiceFigures::default())));
+    let split_brain = Stretch {
+        from: at(25),
+        to: at(26),
+        at: "25.000 (23:59:24.500 UTC)".into(),
+        length: "1.000 s".into(),
+        services: "10.1.0.11".into(),
+        holders: Some("web1, web2, <b>".into()),
+    };
     let recorded = Recorded {
+        reported,
+        stretches: vec![split_brain],
         hosts: ["web1", "web2", "<b>"].map(String::from).into(),
         began: 20_000 * 86_400_000_000 - 60_500_000,
         removed: (10..13).map(|last| ([10, 1, 0, last].into(), at(60), at(140))).collect(),
@@ -132,6 +152,14 @@ fn a_browser_draws_the_page_without_an_error() {
     assert_eq!(browser.text("#title"), HEADING.title);
     assert_eq!(browser.text("#span"), "Worst minute: 60 s from 42.6 s");
 
+    // The outage has parts, since the client learns of the new holder late. Its figure is that of the whole.
+    let longest = outcome.addresses.iter().map(|seen| seen.out.longest).max().unwrap();
+    assert_eq!(browser.texts("#stretches b")[0], longest.to_string());
+    assert!(browser.text("#in-view").contains(&format!(" for {longest}")));
+    for words in [format!("no answer for {longest}"), format!("; it was down for {longest}")] {
+        browser.wait_until(&format!("document.getElementById('messages').textContent.includes('{words}')"));
+    }
+
     browser.press(Key::Char('0'));
     browser.wait_until("location.hash === '#t=0s..140s'");
     browser.evaluate("location.hash = '#t=58s..62s'");
@@ -143,8 +171,11 @@ fn a_browser_draws_the_page_without_an_error() {
     browser.go_to(&format!("file://{incident_file}"));
     assert_eq!(browser.text("#span"), "The incident: 4 s from 23:59:57.5");
     assert_eq!(browser.texts(".heads button"), ["web1", "web2", "<b>"]);
-    let earlier = ["downtime of 10.1.0.11 at 23:59:24", "downtime of 10.1.0.12 at 23:59:24"];
-    assert_eq!(browser.texts("#stretches p"), earlier);
+    assert_eq!(browser.text("#stretches b"), "1.000 s");
+    assert_eq!(
+        browser.text("#stretches p"),
+        "split brain: 10.1.0.11 on web1, web2, <b> at 25.000 (23:59:24.500 UTC)"
+    );
     assert_eq!(browser.text("#in-view"), "");
     assert_eq!(browser.evaluate(TICKS), json!(["23:59:58", "00:00:00"]));
 }

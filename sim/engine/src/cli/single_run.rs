@@ -3,8 +3,6 @@
 use std::io::{self, BufWriter, Write};
 use std::time::Duration as Wall;
 
-use standin_base::time::Duration;
-
 use super::options::{Sim, families};
 use super::output_file::AtomicFile;
 use super::report::{
@@ -105,16 +103,11 @@ pub(super) fn as_scenario<K: Kit>(program: Program<'_>, plan: &Plan<K::Action>) 
 /// The cluster and the faults that the seed has drawn.
 fn header<K: Kit>(paint: Paint, kit: &K, plan: &Plan<K::Action>, args: &Sim) -> String {
     let setup = &plan.setup;
-    let faults = plan.steps.iter().filter(|step| step.family.is_some()).count() as u64;
-    let counted =
-        |count: u64, what| format!("{} {what}{}", grouped(count), if count == 1 { "" } else { "s" });
     let mut text = format!(
-        "{}: protocol {}, {}, {} within {} of simulated time\n",
+        "{}: protocol {}, {}\n",
         paint.bold(&format!("seed {}", setup.seed)),
         K::NAME,
-        counted(kit.cluster_size(setup).into(), "node"),
-        counted(faults, "random fault"),
-        long(Duration(plan.heal_at.0)),
+        plan.size_in_words(kit.cluster_size(setup)),
     );
     let mut rows = Vec::from_iter(setup.plant.clone().map(|plant| ("planted bug", plant)));
     if args.verbose {

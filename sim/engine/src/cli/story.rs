@@ -1,17 +1,15 @@
 //! A run's faults and what its client saw, in order of time.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::collections::BTreeSet;
 
 use standin_base::time::Duration;
 
-use super::report::{long, measured};
+use crate::episodes::{Change, Group, ServiceHistory};
 use crate::outcome::Outcome;
 use crate::recording::FaultSpan;
-use crate::world::availability::history::Sighting;
+use crate::units::{fault_length, in_millis, measured};
 use crate::world::fault::Fault;
-use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
 /// With so many lines, the report fits on a screen.
@@ -20,26 +18,6 @@ const LINES_MAX: usize = 12;
 const ACTIVE_MAX: usize = 3;
 /// A step that has ended may be the cause of an episode that begins within this time, even beside faults that last.
 const AFTERMATH: Duration = Duration::from_secs(1);
-/// Addresses share a line if the same happens to them within this time.
-const TOGETHER: Duration = Duration::from_millis(10);
-
-/// What a client can notice, the least first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Change {
-    Move,
-    Outage,
-    SplitBrain,
-}
-
-#[derive(Debug)]
-struct Episode {
-    at: Moment,
-    change: Change,
-    length: Duration,
-    addresses: Vec<IpAddr>,
-    /// The hosts that serve afterwards, or that answer together.
-    hosts: BTreeSet<HostId>,
-}
 
 #[derive(Debug)]
 struct Line {
@@ -58,7 +36,8 @@ pub(super) fn tell(outcome: &Outcome, in_full: bool) -> String {
     let heal = Fault::Heal.to_string();
     let faults = recording.faults.iter().filter(|fault| fault.text != heal);
     let mut lines: Vec<_> = faults.map(fault_line).collect();
-    lines.extend(episodes(&recording.addresses, Moment(outcome.simulated.0)).iter().map(Episode::line));
+    let services = ServiceHistory::all(recording);
+    lines.extend(Group::all(&services, Moment(outcome.simulated.0)).iter().map(client_line));
     lines.sort_by_key(|line| line.at);
     let (shown, which) = match outcome.failed_at {
         _ if in_full => ((0..lines.len()).collect(), "all"),
@@ -78,10 +57,6 @@ pub(super) fn tell(outcome: &Outcome, in_full: bool) -> String {
         text += &format!("  ({} of {} lines, {which}; --verbose shows all)\n", shown.len(), lines.len());
     }
     text
-}
-
-fn in_millis(at: Moment) -> String {
-    format!("{}.{:03}", at.0 / 1_000_000, at.0 / 1_000 % 1_000)
 }
 
 /// The places of the faults that were active at a moment, the latest first.
@@ -132,112 +107,49 @@ fn most_important(lines: &[Line]) -> BTreeSet<usize> {
 
 fn fault_line(fault: &FaultSpan) -> Line {
     let text = match fault.until {
-        Some(until) => format!("{} (for {})", fault.text, span(until.since(fault.at))),
+        Some(until) => format!("{} (for {})", fault.text, fault_length(until.since(fault.at))),
         None => fault.text.clone(),
     };
     let until = fault.until.unwrap_or(if fault.lasts { Moment::NEVER } else { fault.at });
     Line { at: fault.at, weight: None, until, text }
 }
 
-fn span(time: Duration) -> String {
-    if time < Duration::from_secs(60) { measured(time.0) } else { long(time) }
-}
+fn client_line(group: &Group<'_>) -> Line {
+    let services = group.services();
+    let hosts = group.hosts();
+    let length = group.length(|length| measured(length.0));
 
-/// What happened to the addresses after each was first served.
-fn episodes(histories: &[(IpAddr, Vec<Sighting>)], end: Moment) -> Vec<Episode> {
-    let mut all: Vec<_> =
-        histories.iter().flat_map(|(address, history)| episodes_of(*address, history, end)).collect();
-    all.sort_by_key(|episode| episode.at);
-    let mut merged: Vec<Episode> = Vec::new();
-    let mut latest = BTreeMap::new();
-    for episode in all {
-        let is_alike = |known: &&mut Episode| {
-            episode.at < known.at + TOGETHER
-                && episode.length.0.abs_diff(known.length.0) < TOGETHER.0
-                && !known.addresses.contains(&episode.addresses[0])
-        };
-        let known = latest.get(&episode.change).and_then(|index: &usize| merged.get_mut(*index));
-        if let Some(known) = known.filter(is_alike) {
-            known.length = known.length.max(episode.length);
-            known.addresses.extend(episode.addresses);
-            known.hosts.extend(episode.hosts);
-        } else {
-            latest.insert(episode.change, merged.len());
-            merged.push(episode);
-        }
-    }
-    merged
-}
-
-fn episodes_of(address: IpAddr, history: &[Sighting], end: Moment) -> Vec<Episode> {
-    let state = |seen: &Sighting| if seen.answering.len() > 1 { None } else { Some(seen.by) };
-    let start = history.iter().position(|seen| seen.by.is_some()).unwrap_or(history.len());
-    let stretches: Vec<_> = history[start..].chunk_by(|one, next| state(one) == state(next)).collect();
-    let mut all = Vec::new();
-    for (index, stretch) in stretches.iter().enumerate() {
-        let seen = &stretch[0];
-        let next = stretches.get(index + 1).map(|next| &next[0]);
-        let length = next.map_or(end, |next| next.at).since(seen.at);
-        let follows_a_holder = index > 0 && state(&stretches[index - 1][0]).flatten().is_some();
-        let (change, length, hosts) = match state(seen) {
-            None => {
-                (Change::SplitBrain, length, stretch.iter().flat_map(|seen| seen.answering.clone()).collect())
-            }
-            Some(None) => (Change::Outage, length, next.and_then(|next| next.by).into_iter().collect()),
-            Some(Some(host)) if follows_a_holder => (Change::Move, Duration::ZERO, [host].into()),
-            Some(Some(_)) => continue,
-        };
-        all.push(Episode { at: seen.at, change, length, addresses: vec![address], hosts });
-    }
-    all
-}
-
-impl Episode {
-    fn line(&self) -> Line {
-        let mut addresses = self.addresses[0].to_string();
-        if self.addresses.len() > 1 {
-            addresses += &format!(" and {} more", self.addresses.len() - 1);
-        }
-        let hosts = Vec::from_iter(self.hosts.iter().map(HostId::to_string)).join(", ");
-        let length = span(self.length);
-        let text = match self.change {
-            Change::Move => format!("{addresses}: now on {hosts}"),
-            Change::Outage if hosts.is_empty() => format!("{addresses}: down for {length}, until the end"),
-            Change::Outage => format!("{addresses}: down for {length}, then on {hosts}"),
-            Change::SplitBrain => format!("{addresses}: split brain for {length}, on {hosts}"),
-        };
-        Line { at: self.at, weight: Some((self.change, self.length)), until: self.at + self.length, text }
-    }
+    let longest = &group.longest;
+    let text = match longest.change {
+        Change::Move => format!("{services}: now on {hosts}"),
+        Change::Outage if hosts.is_empty() => format!("{services}: down for {length}, until the end"),
+        Change::Outage => format!("{services}: down for {length}, then on {hosts}"),
+        Change::SplitBrain => format!("{services}: split brain for {length}, on {hosts}"),
+    };
+    Line { at: group.at, weight: Some((longest.change, longest.length())), until: longest.to, text }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn history(changes: &[(u64, &[u32])]) -> Vec<Sighting> {
-        let sighting = |(second, hosts): &(u64, &[u32])| {
-            let answering: Vec<_> = hosts.iter().copied().map(HostId).collect();
-            Sighting { at: Moment(second * 1_000_000), by: answering.first().copied(), answering }
-        };
-        changes.iter().map(sighting).collect()
-    }
+    use crate::episodes::tests::service;
 
     #[test]
     fn episodes_begin_once_an_address_is_served_and_equal_ones_share_a_line() {
-        let shared = history(&[(0, &[]), (1, &[0]), (2, &[]), (4, &[1])]);
-        let eventful = history(&[(0, &[]), (1, &[0]), (3, &[1]), (5, &[1, 2]), (6, &[2]), (7, &[])]);
-        let addresses = [1, 2, 3].map(|last| IpAddr::from([10, 0, 0, last]));
-        let histories: Vec<_> = addresses.into_iter().zip([shared.clone(), shared, eventful]).collect();
-        let lines: Vec<_> =
-            episodes(&histories, Moment(10_000_000)).iter().map(|one| one.line().text).collect();
-        let seconds = |count| span(Duration::from_secs(count));
+        let shared = |name| service(name, &[(0, &[]), (100, &[0]), (200, &[]), (400, &[1])]);
+        let eventful =
+            service("c", &[(0, &[]), (100, &[0]), (300, &[1]), (500, &[1, 2]), (600, &[2]), (700, &[])]);
+        let services = [shared("a"), shared("b"), eventful];
+
+        let groups = Group::all(&services, Moment(1_000_000));
+
         assert_eq!(
-            lines,
+            Vec::from_iter(groups.iter().map(|group| client_line(group).text)),
             [
-                format!("10.0.0.1 and 1 more: down for {}, then on n1", seconds(2)),
-                "10.0.0.3: now on n1".to_owned(),
-                format!("10.0.0.3: split brain for {}, on n1, n2", seconds(1)),
-                format!("10.0.0.3: down for {}, until the end", seconds(3)),
+                "a and 1 more: down for 200.0ms, then on n1",
+                "c: now on n1",
+                "c: split brain for 100.0ms, on n1, n2",
+                "c: down for 300.0ms, until the end",
             ]
         );
     }

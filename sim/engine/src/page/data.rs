@@ -1,19 +1,24 @@
 //! What the page's scripts are given. Times are microseconds since the run began, hosts are numbers.
 
+use std::net::IpAddr;
+
 use serde::Serialize;
+use standin_base::time::Duration;
 
 use super::close_up::CloseUp;
+use super::reported::Reported;
+use super::service::Service;
 use super::stretches::{self, Stretch};
 use super::summary::Summary;
 use super::trace_lines::TraceLines;
 use super::{ForOperators, Heading};
 use crate::circumstances::Circumstances;
+use crate::episodes::ServiceHistory;
 use crate::explanation::Explanation;
 use crate::history::ClientOperation;
 use crate::kit::ColumnMeaning;
 use crate::outcome::{Outcome, Verdict};
 use crate::recording::{FaultSpan, Recording};
-use crate::world::availability::history::Sighting;
 use crate::world::ids::HostId;
 use crate::world::time::Moment;
 
@@ -36,7 +41,9 @@ pub(super) struct Data<'a> {
     nodes: u32,
     settings: &'a [(String, String)],
     plant: Option<&'a str>,
+    size: &'a str,
     pub(super) summary: Summary,
+    pub(super) downtime: Option<Downtime>,
     pub(super) rehearsal: Option<ForOperators<'a>>,
     /// The hosts' names, if real daemons have recorded this.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,19 +83,18 @@ struct Failure<'a> {
     circumstances: Circumstances,
 }
 
-/// What one host at a time should do, and which did it: a public address, or a duty of the protocol.
+/// Why the address with the most downtime was down.
 #[derive(Debug, Serialize)]
-pub(super) struct Service {
-    /// `10.1.0.10`, or `leader`.
-    pub(super) name: String,
-    /// Whether it is a public address.
-    pub(super) address: bool,
-    /// Whether clients wait while no host does it.
-    pub(super) for_clients: bool,
-    /// Since when which host does it, and which others would.
-    pub(super) seen: Vec<(Moment, Option<HostId>, Vec<HostId>)>,
-    /// When it was not configured.
-    pub(super) removed: Vec<(Moment, Moment)>,
+pub(super) struct Downtime {
+    address: IpAddr,
+    /// The longest first.
+    causes: Vec<DowntimeCause>,
+}
+
+#[derive(Debug, Serialize)]
+struct DowntimeCause {
+    cause: &'static str,
+    length: String,
 }
 
 /// A fault, and when it was over.
@@ -96,13 +102,20 @@ pub(super) struct Service {
 struct Fault<'a> {
     at: Moment,
     until: Option<Moment>,
+    /// `for 2.4s`; none if it is over at once.
+    lasted: Option<String>,
     text: &'a str,
     hosts: &'a [HostId],
 }
 
 impl<'a> Data<'a> {
     /// What there is to show of a run.
-    pub(super) fn new(heading: Heading<'a>, outcome: &'a Outcome, recording: &'a Recording) -> Self {
+    pub(super) fn new(
+        heading: Heading<'a>,
+        outcome: &'a Outcome,
+        recording: &'a Recording,
+        reported: &'a Reported,
+    ) -> Self {
         let end = Moment(outcome.simulated.0);
         let failure = (outcome.verdict != Verdict::Passed).then(|| Failure {
             signature: outcome.verdict.signature(),
@@ -111,8 +124,8 @@ impl<'a> Data<'a> {
             expected: outcome.promise,
             circumstances: Circumstances::of(outcome),
         });
-        let services = services(recording);
-        let stretches = stretches::worst(&services, end, stretches::TOGETHER);
+        let services = ServiceHistory::all(recording);
+        let stretches = stretches::worst(stretches::all(&services, end, reported.length));
         let mut focus = stretches::focus(&services, end, failure.as_ref().map(|failure| failure.at));
         let mut steps = outcome.lines.iter().filter(|line| line.host.is_none()).map(|line| line.at);
         let cursor = if let Some(failure) = &failure {
@@ -132,7 +145,9 @@ impl<'a> Data<'a> {
             nodes: outcome.nodes,
             settings: &recording.setup.settings,
             plant: recording.setup.plant.as_deref(),
+            size: &reported.size,
             summary: Summary::of(outcome, &Explanation::default()),
+            downtime: None,
             rehearsal: None,
             recorded: None,
             began: None,
@@ -146,19 +161,35 @@ impl<'a> Data<'a> {
             stretches,
             legend: WORLD_LEGEND.iter().chain(recording.legend).copied().collect(),
             hosts: (0..outcome.nodes as usize).map(|host| states(recording, host)).collect(),
-            services,
+            services: services.into_iter().map(|history| Service::new(history, outcome, reported)).collect(),
             operations: Vec::new(),
-            faults: recording.faults.iter().map(|fault| Fault::new(fault, end)).collect(),
+            faults: recording
+                .faults
+                .iter()
+                .map(|fault| Fault::new(fault, end, reported.fault_length))
+                .collect(),
             trace: TraceLines::new(&outcome.lines, &near),
         }
     }
 }
 
+impl Downtime {
+    pub(super) fn of(explanation: &Explanation, format: fn(Duration) -> String) -> Option<Self> {
+        let (address, causes) = explanation.downtime.as_ref()?;
+        let causes = causes.iter().map(|&(cause, length)| DowntimeCause { cause, length: format(length) });
+        Some(Self { address: *address, causes: causes.collect() })
+    }
+}
+
 impl<'a> Fault<'a> {
     /// One that lasts and was never undone is over with the run.
-    fn new(fault: &'a FaultSpan, end: Moment) -> Self {
+    fn new(fault: &'a FaultSpan, end: Moment, format: fn(Duration) -> String) -> Self {
+        let lasted = match fault.until {
+            Some(until) => Some(format!("for {}", format(until.since(fault.at)))),
+            None => fault.lasts.then(|| "until the end".to_owned()),
+        };
         let until = fault.until.or(fault.lasts.then_some(end));
-        Self { at: fault.at, until, text: &fault.text, hosts: &fault.hosts }
+        Self { at: fault.at, until, lasted, text: &fault.text, hosts: &fault.hosts }
     }
 }
 
@@ -168,28 +199,4 @@ fn states(recording: &Recording, host: usize) -> Vec<(Moment, char)> {
     let mut states: Vec<_> = recording.columns.iter().filter_map(of_host).collect();
     states.dedup_by_key(|(_, shown)| *shown);
     states
-}
-
-fn services(recording: &Recording) -> Vec<Service> {
-    let addresses = recording.addresses.iter().map(|(address, seen)| {
-        let seen = seen.iter().map(|Sighting { at, by, answering }| {
-            (*at, *by, answering.iter().filter(|host| Some(**host) != *by).copied().collect())
-        });
-        Service {
-            name: address.to_string(),
-            address: true,
-            for_clients: true,
-            seen: seen.collect(),
-            removed: Vec::new(),
-        }
-    });
-    let duties = recording.duties.iter().map(|duty| {
-        let seen = duty
-            .hosts
-            .iter()
-            .map(|(at, hosts)| (*at, hosts.first().copied(), hosts.iter().skip(1).copied().collect()));
-        let (name, for_clients) = (duty.name.clone(), duty.for_clients);
-        Service { name, address: false, for_clients, seen: seen.collect(), removed: Vec::new() }
-    });
-    addresses.chain(duties).collect()
 }

@@ -1,14 +1,16 @@
 //! One HTML file about a run: who served what and what was done to which host, over time, to zoom into.
 //!
 //! The file needs nothing else: `data` becomes JSON in it, and the styles and scripts beside this file are
-//! copied into it. `summary` is the verdict, `stretches` finds what a reader should see first, `trace_lines` chooses what of a
-//! long trace is kept.
+//! copied into it. `summary` is the verdict, `reported` and `service` have the figures, `stretches` finds what a reader should see
+//! first, and `trace_lines` chooses what of a long trace is kept.
 
 mod close_up;
 mod data;
 mod operations;
 #[cfg(feature = "cli")]
 mod recorded;
+mod reported;
+mod service;
 mod stretches;
 mod summary;
 mod trace_lines;
@@ -19,10 +21,14 @@ use std::io::{self, Write};
 #[doc(hidden, alias = "internal")]
 pub use self::close_up::Arrow;
 use self::close_up::{CloseUp, Interest};
-use self::data::Data;
+use self::data::{Data, Downtime};
 #[cfg(feature = "cli")]
 #[doc(hidden, alias = "internal")]
 pub use self::recorded::{Recorded, write_recorded};
+#[doc(hidden, alias = "internal")]
+pub use self::reported::{Interval, Reported, ServiceFigures};
+#[doc(hidden, alias = "internal")]
+pub use self::stretches::Stretch;
 #[doc(hidden, alias = "internal")]
 pub use self::summary::Summary;
 #[doc(hidden, alias = "internal")]
@@ -79,7 +85,7 @@ pub fn write(
     recording: &Recording,
     out: &mut dyn Write,
 ) -> io::Result<()> {
-    fill(heading, &Data::new(heading, outcome, recording), out)
+    fill(heading, &Data::new(heading, outcome, recording, &Reported::of_scenario(outcome)), out)
 }
 
 /// What the page of a rehearsal has in addition.
@@ -97,21 +103,20 @@ pub struct ForOperators<'a> {
     pub assumed: &'a [String],
     /// Where the initial view begins.
     pub begin: Option<Moment>,
-    /// When the fault is repaired.
-    pub mended: Option<Moment>,
 }
 
-/// [`write()`] for operators, with the caller's verdict.
+/// [`write()`] for operators, with the caller's verdict and figures.
 #[doc(hidden, alias = "internal")]
 pub fn write_with(
     heading: Heading<'_>,
     summary: Summary,
     rehearsal: ForOperators<'_>,
+    reported: &Reported,
     outcome: &Outcome,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("the run was not recorded"))?;
-    let mut data = Data::new(heading, outcome, recording);
+    let mut data = Data::new(heading, outcome, recording, reported);
     data.focus = rehearsal.begin.map_or(data.focus, |begin| (begin, data.end));
     (data.summary, data.rehearsal) = (summary, Some(rehearsal));
     fill(heading, &data, out)
@@ -127,10 +132,12 @@ pub fn write_plan<K: Kit>(
     plan: &Plan<K::Action>,
     out: &mut dyn Write,
 ) -> io::Result<()> {
-    write_closely::<K>(heading, outcome, Some(plan), |run| play_in(run, plan, Moment::NEVER), out)
+    let kit = K::new(&plan.setup).map_err(io::Error::other)?;
+    let reported = Reported::of_seed(&kit, plan);
+    write_replayed::<K>(heading, outcome, &reported, Some(plan), |run| play_in(run, plan, Moment::NEVER), out)
 }
 
-/// The same for any run that `play` repeats; without a plan it has no branches.
+/// The same for a scenario that `play` repeats; without a plan it has no branches.
 pub(crate) fn write_closely<K: Kit>(
     heading: Heading<'_>,
     outcome: &Outcome,
@@ -138,10 +145,21 @@ pub(crate) fn write_closely<K: Kit>(
     play: impl FnOnce(Run<K>) -> Outcome,
     out: &mut dyn Write,
 ) -> io::Result<()> {
+    write_replayed::<K>(heading, outcome, &Reported::of_scenario(outcome), plan, play, out)
+}
+
+fn write_replayed<K: Kit>(
+    heading: Heading<'_>,
+    outcome: &Outcome,
+    reported: &Reported,
+    plan: Option<&Plan<K::Action>>,
+    play: impl FnOnce(Run<K>) -> Outcome,
+    out: &mut dyn Write,
+) -> io::Result<()> {
     let recording = outcome.recording.as_ref().ok_or_else(|| io::Error::other("the run was not recorded"))?;
     let (setup, kit) = (&recording.setup, || K::new(&recording.setup).map_err(io::Error::other));
     let (branches, passed) = (plan.and_then(|plan| explore::<K>(plan, outcome)), &mut None);
-    let mut data = Data::new(heading, outcome, recording);
+    let mut data = Data::new(heading, outcome, recording, reported);
     if let Some(branches) = &branches {
         (data.certain, data.cursor) = (Some((branches.avoidable, branches.certain)), branches.certain);
         if data.cursor < data.focus.0 || data.focus.1 < data.end {
@@ -155,6 +173,7 @@ pub(crate) fn write_closely<K: Kit>(
     data.close_up = CloseUp::of(run, &interest, play).0;
     let explanation = explanation.take();
     data.summary = Summary::of(outcome, &explanation);
+    data.downtime = Downtime::of(&explanation, reported.length);
     data.operations = operations::nearest(explanation.operations, outcome.failed_at.unwrap_or(cursor));
     data.focus = operations::focus(&data.operations, end).unwrap_or(focus);
     if let Some((title, plan)) = branches.as_ref().and_then(|it| it.passing.as_ref()) {
@@ -164,7 +183,7 @@ pub(crate) fn write_closely<K: Kit>(
             });
         let outcome = &*passed.insert(outcome);
         data.passing = outcome.recording.as_ref().map(|recording| {
-            let mut passing = Data::new(Heading { title, ..heading }, outcome, recording);
+            let mut passing = Data::new(Heading { title, ..heading }, outcome, recording, reported);
             passing.close_up = close_up;
             Box::new(passing)
         });

@@ -30,16 +30,10 @@ const timestamp = (time, digits) => recorded ? timeOfDay(time, digits) : (time /
 const number = value => value.toLocaleString('en');
 const counted = (count, what) => `${number(count)} ${what}${count === 1 ? '' : 's'}`;
 
-/** `33.9 s`, `340 ms`, `12 min 5 s`, `3 h 20 min`. */
+/** `33.9 s`, `340 ms`, `12 min 5 s`: for the length of the view, or a delay. The figures of a report arrive in words. */
 function lasting(span) {
-  if (rehearsal) {
-    // Rounded up, as in its table.
-    const hundredths = Math.ceil(span / (SECOND / 100));
-    return `${hundredths < 1000 ? (hundredths / 100).toFixed(2) : Math.ceil(hundredths / 100)}${BLANK}s`;
-  }
   const seconds = span / SECOND;
   if (seconds < 0.001) return `${Math.round(span)}${BLANK}µs`;
-  if (recorded && seconds < 100) return `${Math.floor(span / 1000) / 1000}${BLANK}s`;
   if (seconds < 1) return `${+(seconds * 1000).toPrecision(2)}${BLANK}ms`;
   if (seconds < 100) return `${+seconds.toFixed(1)}${BLANK}s`;
   const [large, small, units] = seconds < 3600 ? [60, 1, ['min', 's']] : [3600, 60, ['h', 'min']];
@@ -49,10 +43,8 @@ function lasting(span) {
   return (rest ? [...whole, rest, units[1]] : whole).join(BLANK);
 }
 
-/** Whether a span ends only because a rehearsal repairs its fault. */
-const untilRepaired = ({ from, to }) => rehearsal?.mended && from < rehearsal.mended && to >= rehearsal.mended;
-/** `for 33.9 s`, or `until repaired`. */
-const during = span => untilRepaired(span) ? 'until repaired' : `for ${lasting(span.to - span.from)}`;
+/** How long the whole outage of a span lasts: `for 33.9s`, or `until repaired`. */
+const during = span => span.outage.lasted;
 
 /** How many entries of a list, ordered by `time`, are not after a time. */
 function upTo(list, time, timeOf) {
@@ -69,41 +61,40 @@ const legend = new Map(run.legend.map(entry => [entry.shown, entry]));
 const meaning = shown => legend.get(shown) ?? { shown, means: shown, well: true };
 
 /** What is so from one time to another; the last goes on to the run's end. */
-const spans = (list, make) => list.map((entry, at) => ({ from: entry[0], to: list[at + 1]?.[0] ?? run.end, ...make(entry) }));
+const spans = (list, end, make) => list.map((entry, at) => ({ from: entry[0], to: list[at + 1]?.[0] ?? end, ...make(entry) }));
 
-const hostsOf = of => of.hosts.map(states => spans(states, ([, shown]) => ({ shown })));
+const hostsOf = of => of.hosts.map(states => spans(states, of.end, ([, shown]) => ({ shown })));
 const hosts = hostsOf(run);
 
-// `how`: 'served', 'twice', 'out' (none, after one had served it) or 'never' (none since it was configured).
-// A gap or an overlap this short, as when the lead changes hands, is not shown.
-const HANDOVER = SECOND / 100;
-const lasts = (entry, at, list) => !list[at + 1] || list[at + 1][0] - entry[0] > HANDOVER;
+/** The outage or split brain that goes on at a time. One that stops the run has no length. */
+function intervalAt(intervals, time, end) {
+  const last = intervals[upTo(intervals, time, interval => interval.from) - 1];
+  return last && (time < last.to || last.to === end) ? last : undefined;
+}
 
-/** Joins spans in which the same hosts serve something twice: which of them a client asks matters little. */
-function joined(seen) {
-  const same = (one, other) => one?.how === 'twice' && other.how === 'twice' && `${one.all}` === `${other.all}`;
-  // The instant between adding an address and announcing it belongs to the outage before it.
-  const ends = (one, other) => one?.how === 'out' && other.how === 'out' && other.all.length && other.to - other.from <= HANDOVER;
+/** Joins the parts of one outage, and those of a split brain that have the same holders. */
+function joined(changes) {
+  const same = (one, other) => one?.how === other.how && (other.how === 'out' ? one.outage === other.outage
+    : other.how === 'twice' && one.splitBrain === other.splitBrain && `${one.all}` === `${other.all}`);
   const kept = [];
-  seen.forEach(span => {
-    const last = kept[kept.length - 1];
-    if (same(last, span) || ends(last, span)) last.to = span.to;
-    else kept.push(span);
+  changes.forEach(span => {
+    if (same(kept.at(-1), span)) kept.at(-1).to = span.to;
+    else kept.push({ ...span });
   });
   return kept;
 }
 
+// `how`: 'served', 'twice', 'out' (an outage) or 'never' (not served since it was configured).
 const servicesOf = of => of.services.map(service => {
-  let known = false;
-  const changes = service.for_clients ? service.seen : service.seen.filter(lasts);
-  const seen = spans(changes, ([at, by, others]) => {
+  const changes = spans(service.seen, of.end, ([at, by, others]) => {
     const all = (by === null ? others : [by, ...others]).sort((one, other) => one - other);
     const removed = service.removed.some(([from, to]) => from <= at && at < to);
-    known = by !== null || (known && !removed);
-    const how = all.length > 1 ? 'twice' : by !== null ? 'served' : known ? 'out' : 'never';
-    return { by, all, how, removed };
+    const outage = by === null ? intervalAt(service.outages, at, of.end) : undefined;
+    const splitBrain = intervalAt(service.split_brains, at, of.end);
+    const how = all.length > 1 ? 'twice' : by !== null ? 'served' : outage ? 'out' : 'never';
+    return { by, all, how, removed, outage, splitBrain };
   });
-  return { ...service, seen: joined(seen) };
+  return { ...service, changes, seen: joined(changes) };
 });
 const services = servicesOf(run);
 

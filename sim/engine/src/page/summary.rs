@@ -1,7 +1,6 @@
 //! The verdict at the top of a page, and its explanation.
 
 use serde::Serialize;
-use standin_base::time::Duration;
 
 use crate::explanation::{Explanation, SplitBrain};
 use crate::outcome::{Outcome, Verdict};
@@ -45,9 +44,6 @@ pub struct Summary {
     /// Names and statements.
     #[doc(hidden, alias = "internal")]
     pub invariants: Vec<(&'static str, &'static str)>,
-    /// An address, and its downtime by cause in microseconds.
-    #[doc(hidden, alias = "internal")]
-    pub downtime: Option<(String, Vec<(&'static str, u64)>)>,
     #[doc(hidden, alias = "internal")]
     pub exits: Vec<String>,
 }
@@ -70,15 +66,12 @@ impl Summary {
                 "The invariants held; they do not exclude split brain here.",
             ),
         };
-        let in_micros = |(cause, time): &(&'static str, Duration)| (*cause, time.as_micros());
         Self {
             verdict: verdict.to_owned(),
             tone,
             caveat: why.filter(|_| has_passed),
             result: result.to_owned(),
             invariants: if has_passed { explanation.checked.clone() } else { Vec::new() },
-            downtime: (explanation.downtime.as_ref())
-                .map(|(address, causes)| (address.to_string(), causes.iter().map(in_micros).collect())),
             exits: explanation.exits(&outcome.exits),
         }
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
+use standin_core::time::Duration;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::Damage;
 
@@ -136,10 +137,14 @@ impl Deep {
             let seen = seen(&outcome, trouble.since, trouble.mended);
             let mut figures = Figures::of(&seen, outcome.verdict == Verdict::Passed, None);
             let mut caption = cluster.name_hosts(&trouble.what);
+            let mut unrouted = None;
             if row.damage == Damage::RoutedOutage {
-                figures.downtime = Outage::UntilMended;
+                figures.downtime = figures.downtime.max(Outage::UntilMended);
                 figures.rating = figures.rating.max(Rating::StaysDown);
-                caption += ". Drawn is a client on the link; those behind the gateway get no answer";
+                unrouted = self.cases[row.cases[0]].harm.map(|harm| harm.address);
+            }
+            if let Some(remark) = remark(row.damage, figures) {
+                caption += &format!(". {remark}");
             }
             let page = Timeline {
                 title: format!("{number}. {}", row.title()),
@@ -149,6 +154,7 @@ impl Deep {
                 links: vec![(format!("{INDEX}#deep"), format!("All faults of {cluster_name}"))],
                 since: trouble.since,
                 mended: trouble.mended,
+                unrouted,
             };
             pages.push((file_name(number), page.write(&cluster, &[], outcome)?));
         }
@@ -163,6 +169,22 @@ fn fact_html(name: &str, lines: &[String]) -> String {
         lines.join(" ")
     } else {
         format!("<ul><li>{}</ul>", lines.join("<li>"))
+    }
+}
+
+/// Explains why a timeline does not show the harm that its title names.
+fn remark(damage: Damage, figures: Figures) -> Option<&'static str> {
+    const NONE: Outage = Outage::For(Duration::ZERO);
+    const BY_CHANCE: &str = "The harm in the title depends on the timing, and this run does not have it";
+    match damage {
+        Damage::RoutedOutage => Some("The timeline shows a client on the link"),
+        Damage::SplitBrain if figures.split_brain < Outage::UntilMended => Some(BY_CHANCE),
+        Damage::BriefSplitBrain if figures.split_brain == NONE => Some(BY_CHANCE),
+        Damage::Outage if figures.downtime == NONE => Some(BY_CHANCE),
+        Damage::Outage if figures.downtime < Outage::UntilMended => Some(
+            "The search saw an address down for most of the time. The downtime here is this run's longest single outage",
+        ),
+        Damage::SplitBrain | Damage::BriefSplitBrain | Damage::Outage => None,
     }
 }
 
