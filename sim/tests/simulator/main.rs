@@ -17,6 +17,7 @@ mod kits;
 mod messages;
 mod page;
 mod page_directory;
+mod page_navigation;
 mod peer;
 mod rehearsal;
 mod released;
