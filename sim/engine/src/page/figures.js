@@ -60,9 +60,9 @@ function tellView() {
 const noHost = service => service.for_clients ? 'no answer' : 'none';
 
 /** The holders of a span in a split brain, which may have others before and after. */
-function tellSplitBrain(service, { all, splitBrain }, lasted = splitBrain?.lasted ?? '') {
-  const holders = `${hostNames(all)} at once`;
-  return service.for_clients ? `split brain ${lasted}: served by ${holders}` : `several ${lasted}: ${holders}`;
+function tellSplitBrain(service, all, lasted) {
+  const what = [service.for_clients ? 'split brain' : 'overlap', lasted].filter(Boolean).join(' ');
+  return `${what}: ${service.for_clients ? 'served by ' : ''}${hostNames(all)} at once`;
 }
 
 /** Changes of a service as lines beside those of the trace. */
@@ -74,7 +74,7 @@ function serviceLines(service) {
     if (how === 'out') return [];
     if (how === 'never') return removed && place ? [line(from, how, 'removed from the configuration')] : [];
     const now = how === 'served' ? `${service.for_clients ? 'served by ' : ''}${hostNames(all)}`
-      : tellSplitBrain(service, span, splitBrain?.from < from ? 'still' : undefined);
+      : tellSplitBrain(service, all, splitBrain?.from < from ? 'continues' : splitBrain?.lasted);
     const ended = outageUntil.get(from);
     const before = ended ? `; ${service.for_clients ? 'it was down' : 'there was none'} ${ended.lasted}` : '';
     return [line(from, how, now + before)];
@@ -92,7 +92,7 @@ function tellService(service, time) {
   if (!span) return '';
   const since = ({ from }) => `, from ${moment(from, 6)}`;
   const told = [];
-  if (span.how === 'twice') told.push(tellSplitBrain(service, span) + since(span.splitBrain ?? span));
+  if (span.how === 'twice') told.push(tellSplitBrain(service, span.all, span.splitBrain?.lasted) + since(span.splitBrain ?? span));
   if (span.how === 'served') told.push(`served by ${hostNames(span.all)}${since(span)}`);
   if (span.how === 'never') told.push(span.removed ? 'not configured' : 'not served yet');
   if (span.outage) told.push(`${noHost(service)} ${span.outage.lasted}${since(span.outage)}`);
