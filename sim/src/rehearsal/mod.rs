@@ -39,6 +39,7 @@ use crate::outcome::Outcome;
 use crate::plan::{Setup, StepAction};
 use crate::run::Run;
 use crate::scenario::command::prepare;
+use crate::scenario::parse::SEED_DEFAULT;
 use crate::scenario::run::play_in;
 use crate::world::availability::history::Sighting;
 use crate::world::time::Moment;
@@ -288,7 +289,11 @@ impl Cluster {
     #[must_use]
     pub fn head(&self) -> String {
         let settings = self.setup.settings.iter().map(|(name, value)| format!("set {name} {value}\n"));
-        format!("nodes {}\n{}", self.setup.nodes, settings.collect::<String>())
+        let seed = match self.setup.seed {
+            SEED_DEFAULT => String::new(),
+            seed => format!("seed {seed}\n"),
+        };
+        format!("nodes {}\n{seed}{}", self.setup.nodes, settings.collect::<String>())
     }
 
     pub(crate) fn scenario_with(&self, header: &str, trouble: &Trouble) -> String {
