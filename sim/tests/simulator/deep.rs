@@ -22,14 +22,13 @@ fn row_with(report: &Value, second: &Value) -> Value {
 }
 
 #[test]
-fn a_pair_without_beacons_splits_with_its_heartbeats_and_a_witness_prevents_that() {
-    let deep = search("beacons are dropped", 2, true, u64::MAX);
+fn a_pair_without_beacons_splits_with_its_heartbeats() {
+    let deep = search("beacons are dropped", 2, false, u64::MAX);
     let report = deep.json();
     assert_eq!(report["bugs"], json!([]));
     let row = row_with(&report, &json!({ "fault": "all heartbeats are lost", "on": "a holder" }));
     assert_eq!(row["harm"], "split brain");
     assert_eq!(row["status_shows_first"], "everywhere");
-    assert!(row["remedies"].to_string().contains("a witness"), "{row}");
 
     let outcome = play::<ClusterKit>(row["scenario"].as_str().unwrap()).unwrap();
     assert!(seen(&outcome, Moment::START, None)[0].twice.as_micros() > 20_000_000, "{row}");

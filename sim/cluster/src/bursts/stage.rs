@@ -66,6 +66,12 @@ impl Injection {
     pub fn words_with_peer(&self, peer: &str) -> String {
         self.template.replace("PEER", peer)
     }
+
+    /// The same fault, but random loss is so heavy that a streak which it rarely causes comes in most runs.
+    #[must_use]
+    pub fn aggravated(&self) -> Self {
+        Self { begin: self.begin.replace(" loss 10%", " loss 50%"), ..self.clone() }
+    }
 }
 
 /// Where `standin status` shows that something has changed for the worse.

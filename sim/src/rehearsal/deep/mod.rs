@@ -1,11 +1,12 @@
 //! `rehearse --deep`: the pairs of faults that cause split brain or a lasting outage.
 //!
-//! This file runs the faults within the `budget`, and `rows` groups the harmful ones. `report` and `places` put them into
-//! words and JSON, and `grid` into HTML.
+//! This file runs the faults within the `budget`, `rows` groups the harmful ones, and `remedies` tries changes against them.
+//! `report` and `places` put them into words and JSON, and `grid` into HTML.
 
 mod budget;
 mod grid;
 mod places;
+mod remedies;
 mod report;
 mod rows;
 
@@ -17,8 +18,8 @@ use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::{Injection, LastingHarm, Shown, Stage};
 
 pub use self::budget::Budget;
+use self::remedies::{CutShort, Pair, Search};
 use self::rows::{Label, Row};
-use super::advice::Change;
 use super::progress::Workers;
 use super::troubles::{AT, HANG};
 use super::{Cluster, Rehearsal};
@@ -154,34 +155,6 @@ impl<'r> Subject<'r> {
         };
         seconds.into_iter().map(pair).collect()
     }
-
-    /// Whether this cluster serves so many addresses, and withstands all faults of a row wherever they fit. It gives
-    /// up once it has `spent` more than is `allowed`.
-    fn withstands(&self, row: &Row, addresses: usize, allowed: u64, spent: &mut u64) -> Result<bool, String> {
-        let calm = self.calm()?;
-        *spent += calm.events();
-        let mut firsts = calm.faults();
-        firsts.retain(|first| row.firsts.contains(&Label::of(first)));
-        let mut is_tried = row.seconds.is_empty() && !firsts.is_empty();
-        for first in &firsts {
-            let (stage, harm) = self.strike(&calm, first, spent)?;
-            if harm.is_some() || *spent > allowed {
-                return Ok(false);
-            }
-            for second in stage.faults() {
-                // With one more host, "a standby" can have become "the same host".
-                let labels = [Label::after(first, &second), Label::of(&second)];
-                if !labels.iter().any(|label| row.seconds.contains(label)) {
-                    continue;
-                }
-                if self.strike(&stage, &second, spent)?.1.is_some() || *spent > allowed {
-                    return Ok(false);
-                }
-                is_tried = true;
-            }
-        }
-        Ok(is_tried && calm.addresses().len() >= addresses)
-    }
 }
 
 impl Deep {
@@ -315,28 +288,11 @@ impl Deep {
         workers: Workers,
         budget: u64,
     ) {
-        let changes = rehearsal.changes(None);
-        let rows = 0..self.rows.len().min(ROWS_MAX);
-        let trials: Vec<_> = rows.flat_map(|row| changes.iter().map(move |change| (row, change))).collect();
-        let allowed = budget.saturating_sub(self.spent);
-        let helps = |&(row, (_, change)): &(usize, &(String, Change))| {
-            metered(|spent| {
-                Rehearsal::of(change.cluster.clone()).is_ok_and(|changed| {
-                    Subject::new(&changed).withstands(&self.rows[row], addresses, allowed, spent) == Ok(true)
-                })
-            })
-        };
-        let (mut results, mut spent) = (Vec::new(), 0);
-        workers.run("pairs: remedies", &trials, helps, |_, (helps, events)| {
-            spent += events;
-            results.extend((spent <= allowed).then_some(helps));
-            spent <= allowed
-        });
-        for (index, (row, (what, _))) in trials.into_iter().enumerate() {
-            match results.get(index) {
-                Some(true) => self.rows[row].remedies.push(what.clone()),
-                Some(false) => {}
-                None => self.rows[row].lacks_remedies = true,
+        let mut search = Search::new(rehearsal, addresses, workers, budget.saturating_sub(self.spent));
+        for row in self.rows.iter_mut().take(ROWS_MAX) {
+            row.remedies = search.remedies(&Pair::all_of(row));
+            if let Some(CutShort::Crash(message)) = &row.remedies.cut_short {
+                self.bugs.push(message.clone());
             }
         }
     }

@@ -8,6 +8,7 @@ use standin_sim_cluster::bursts::stage::{Damage, Injection, Shown};
 
 use super::budget::EVENTS;
 use super::places::by_role;
+use super::remedies::{CutShort, Remedies};
 use super::rows::{Label, Row};
 use super::{Case, Deep, ROWS_MAX};
 use crate::rehearsal::Cluster;
@@ -80,13 +81,7 @@ impl Deep {
             .drill(row)
             .map_or_else(|| vec![status.to_owned()], |drill| vec![format!("{status};"), drill]);
         facts.push(("status", status));
-        let mut remedies = row.remedies.clone();
-        if row.lacks_remedies {
-            remedies.push("not all changes were tried: the budget was used up".to_owned());
-        } else if remedies.is_empty() {
-            remedies.push("none of the simulated changes".to_owned());
-        }
-        facts.extend(self.has_remedies.then_some(("remedy", remedies)));
+        facts.extend(self.has_remedies.then(|| ("remedy", remedy_lines(&row.remedies))));
         facts
     }
 
@@ -159,8 +154,8 @@ impl Deep {
             let example = &self.cases[row.cases[0]];
             let (cluster, trouble) = self.example(row);
             // An empty list says that nothing helps.
-            let has_remedies =
-                self.has_remedies && index < ROWS_MAX && !(row.lacks_remedies && row.remedies.is_empty());
+            let is_unknown = row.remedies.cut_short.is_some() && row.remedies.confirmed.is_empty();
+            let has_remedies = self.has_remedies && index < ROWS_MAX && !is_unknown;
             json!({
                 "harm": damage_name(row.damage),
                 "first": labels(&row.firsts),
@@ -170,7 +165,7 @@ impl Deep {
                     Shown::Everywhere => "everywhere",
                     Shown::OnSomeHosts => "on some hosts",
                 },
-                "remedies": has_remedies.then_some(&row.remedies),
+                "remedies": has_remedies.then_some(&row.remedies.confirmed),
                 "address": example.harm.map(|harm| harm.address),
                 "example": cluster.name_hosts(&trouble.what),
                 "scenario": cluster.scenario_with(super::grid::HEADER, &trouble),
@@ -227,6 +222,22 @@ impl Row {
             Damage::Outage => "Down until a repair",
         }
     }
+}
+
+/// A line for each remedy, and one that says why there is none or may be more.
+fn remedy_lines(remedies: &Remedies) -> Vec<String> {
+    let remark = match remedies.cut_short {
+        Some(CutShort::Budget) => Some("not all changes were tried: the budget was used up"),
+        Some(CutShort::RareHarm) => {
+            Some("none is confirmed: this harm is too rare to tell a remedy from luck")
+        }
+        Some(CutShort::Crash(_)) => Some("none is confirmed: a simulation has crashed"),
+        None if remedies.confirmed.is_empty() => {
+            Some("none of the simulated changes prevents it in every run")
+        }
+        None => None,
+    };
+    remedies.confirmed.iter().cloned().chain(remark.map(str::to_owned)).collect()
 }
 
 pub(super) const fn damage_name(damage: Damage) -> &'static str {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use standin_sim_cluster::bursts::stage::{Damage, Injection, Shown};
 
 use super::Case;
+use super::remedies::Remedies;
 
 /// A fault and its place, without the names of hosts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,9 +39,7 @@ pub(super) struct Row {
     pub(super) cases: Vec<usize>,
     /// How many of those are in the other order; they come last.
     pub(super) reversed: usize,
-    pub(super) remedies: Vec<String>,
-    /// The budget did not suffice to try every change.
-    pub(super) lacks_remedies: bool,
+    pub(super) remedies: Remedies,
 }
 
 impl Case {
@@ -103,8 +102,7 @@ fn candidates(cases: &[Case], open: &[usize]) -> Vec<Row> {
             seconds,
             cases: Vec::new(),
             reversed: 0,
-            remedies: Vec::new(),
-            lacks_remedies: false,
+            remedies: Remedies::default(),
         });
         row.firsts.insert(first);
         row.cases.extend(indexes);
