@@ -29,6 +29,7 @@ use std::net::IpAddr;
 use serde_json::Value;
 use standin_core::text::Problems;
 use standin_core::time::Duration;
+use standin_sim_engine::episodes::{self, Episode};
 
 use self::advice::{Change, Suggestion};
 use self::report::Report;
@@ -74,6 +75,17 @@ pub enum Outage {
 }
 
 impl Outage {
+    /// How long an outage or a split brain counts. A split brain that outlasts the run counts with its length.
+    fn of(episode: &Episode, mended: Option<Moment>, end: Moment) -> Self {
+        if episode.change == episodes::Change::Outage && episode.to == end {
+            Self::ForGood
+        } else if mended.is_some_and(|mended| episode.from < mended && episode.to >= mended) {
+            Self::UntilMended
+        } else {
+            Self::For(episode.length())
+        }
+    }
+
     /// The outage if it began so much earlier; no outage stays none.
     fn delayed_by(self, time: Duration) -> Self {
         match self {
@@ -363,25 +375,19 @@ fn seen_in(
     end: Moment,
 ) -> Vec<Seen> {
     let of_one = |(address, history): &(IpAddr, Vec<Sighting>)| {
-        let (mut worst, mut twice, mut out_since) = (Outage::For(Duration::ZERO), Duration::ZERO, None);
+        let mut worst = Outage::For(Duration::ZERO);
+        let mut twice = Duration::ZERO;
         let mut twice_until_mended = false;
-        for (begun, until, seen) in stretches(history, since, end) {
-            if seen.answering.len() > 1 {
-                twice = twice + until.since(begun);
-                twice_until_mended |= mended.is_some_and(|mended| begun < mended && until >= mended);
+        for episode in episodes::harm_since(history, since, end) {
+            let lasted = Outage::of(&episode, mended, end);
+            if episode.change == episodes::Change::SplitBrain {
+                twice = twice + episode.length();
+                twice_until_mended |= lasted == Outage::UntilMended;
+            } else {
+                worst = worst.max(lasted);
             }
-            if seen.by.is_some() {
-                out_since = None;
-                continue;
-            }
-            let begun = *out_since.get_or_insert(begun);
-            let out = match mended {
-                _ if until == end => Outage::ForGood,
-                Some(mended) if begun < mended && until >= mended => Outage::UntilMended,
-                _ => Outage::For(until.since(begun)),
-            };
-            worst = worst.max(out);
         }
+
         let before = Moment(since.0.saturating_sub(1));
         let mut hosts: Vec<_> = stretches(history, before, end).filter_map(|(.., seen)| seen.by).collect();
         hosts.dedup();

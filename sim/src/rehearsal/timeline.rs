@@ -207,16 +207,3 @@ pub(super) fn lane_figures(
     }
     reported
 }
-
-impl Outage {
-    /// How long an outage or a split brain counts. A split brain that outlasts the run counts with its length.
-    fn of(episode: &episodes::Episode, mended: Option<Moment>, end: Moment) -> Self {
-        if episode.change == Change::Outage && episode.to == end {
-            Self::ForGood
-        } else if mended.is_some_and(|mended| episode.from < mended && episode.to >= mended) {
-            Self::UntilMended
-        } else {
-            Self::For(episode.length())
-        }
-    }
-}
