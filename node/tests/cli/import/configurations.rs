@@ -145,7 +145,7 @@ fn mails_and_events_have_something_in_their_place() {
 fn a_file_with_mistakes_becomes_what_keepalived_makes_of_it() {
     let notes = [
         "conf:5: `prority` is not a keyword",
-        "conf:6: `nopreempt` applies only with `state BACKUP`",
+        "conf:6: `nopreempt` applies only with a `priority` below 255",
         "conf:9: `192.0.2.300/24` is not an IP address",
         "conf:10: `192.0.2.22/24` is not an address option that the import knows (one address a line)",
         "conf:20: the instance has the `virtual_router_id` of another one",

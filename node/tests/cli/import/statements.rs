@@ -344,7 +344,7 @@ fn adverts_set_the_timing_and_delay_weights() {
 
 #[test]
 fn hosts_keep_their_states_interfaces_and_instances() {
-    let top = "$S1=BACKUP\n$S2=MASTER\nvrrp_instance B { state $SHOST\ninterface ethHOST\nvirtual_ipaddress { 192.0.2.2 } }";
+    let top = "$S1=BACKUP\n$S2=MASTER\nvrrp_instance B { state $SHOST\npriority 100\ninterface ethHOST\nvirtual_ipaddress { 192.0.2.2 } }";
     becomes(top, "", &[r#"prefer = ["10.0.0.2"]"#, r#"{ "10.0.0.1" = "eth1", "10.0.0.2" = "eth2" }"#], &[]);
     let top = "vrrp_instance B { virtual_ipaddress { 192.0.2.HOST } }";
     becomes(top, "", &[r#"nodes = ["10.0.0.2"]"#], &["never fails over"]);
