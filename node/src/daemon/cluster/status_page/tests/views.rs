@@ -174,11 +174,13 @@ fn a_search_filters_the_moves_before_the_latest_are_taken() {
 /// Ten addresses have moved together. The last was down for 900 ms, and the others for 500.
 fn joint_move() -> (Snapshot, Past) {
     let mut story = Story::begin((0..10).map(address));
-    let failover = |number| {
-        let downtime = Duration::from_millis(if number == 9 { 900 } else { 500 });
-        story.failover(address(number), 1, 150, downtime)
-    };
-    story.record((0..10).map(failover).collect());
+    let failover = |number, millis| story.failover(address(number), 1, 150, Duration::from_millis(millis));
+    let quick = (0..9).map(|number| failover(number, 500)).collect();
+    let slow = vec![failover(9, 900)];
+
+    // One record would keep only a bound for all ten.
+    story.record(quick);
+    story.record(slow);
     (snapshot(story.status()), story.past())
 }
 
