@@ -181,7 +181,8 @@ fn the_page_of_a_cluster_has_the_figures_of_its_report_and_wrong_ones_are_notice
 }
 
 #[test]
-fn the_page_of_ctdb_has_the_figures_of_its_report_and_wrong_ones_are_noticed() {
+#[ignore = "slow: a seed with its page"]
+fn slow_the_page_of_ctdb_has_the_figures_of_its_report_and_wrong_ones_are_noticed() {
     let output = Output::of_seed("--protocol ctdb --nodes 3 --hours 0.04 --seed 4");
     output.assert_agrees();
 
@@ -190,7 +191,8 @@ fn the_page_of_ctdb_has_the_figures_of_its_report_and_wrong_ones_are_noticed() {
 }
 
 #[test]
-fn the_page_of_redis_has_the_figures_of_its_report_and_wrong_ones_are_noticed() {
+#[ignore = "slow: a seed with its page"]
+fn slow_the_page_of_redis_has_the_figures_of_its_report_and_wrong_ones_are_noticed() {
     let output = Output::of_seed("--protocol gossip --nodes 3 --hours 0.02 --seed 5");
     output.assert_agrees();
 
