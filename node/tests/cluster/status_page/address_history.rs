@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use standin_testbed::{Client, Outage, Testbed, assert_in_time};
+use standin_testbed::{Client, Outage, Testbed, assert_in_time, comes_true};
 
 use super::large_cluster::{
     self, GROUPS, addresses_of, assert_fits, check_name, fail_check, holder_of, node_name, page_of,
@@ -20,11 +20,13 @@ use crate::{ALL, LIMIT, NODES, STANDIN, shell, wait_out_start_up, wait_until_hea
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 78, 80, 1);
 const OUTAGE: Duration = Duration::from_secs(12);
 const FAILOVERS: usize = 3;
+/// The history joins equal moves that are at most two seconds apart.
+const MOVES_APART: Duration = Duration::from_millis(2_100);
 
 #[test]
 #[ignore = "slow: 60 moves, an outage and three failovers"]
 fn slow_an_address_beyond_the_first_rows_has_its_true_downtime_and_its_whole_history() {
-    let Some(bed) = &large_cluster::start("page-address", NODES, NODES) else { return };
+    let Some(bed) = &large_cluster::start("page-address", NODES) else { return };
     wait_out_start_up(bed, &ALL);
     let client = &Client::asking(bed, &[ADDRESS]).unwrap();
     served_by_any(client, &ALL, LIMIT);
@@ -51,9 +53,12 @@ fn slow_an_address_beyond_the_first_rows_has_its_true_downtime_and_its_whole_his
 
 /// Gives each group of IPv4 addresses a history, and so a row, of its own.
 fn move_groups_one_by_one(bed: &Testbed) {
+    let mut next_move_from = [Instant::now(); NODES];
     for address in (0..GROUPS).map(|group| addresses_of(group)[0]).filter(IpAddr::is_ipv4) {
-        let target = (holder_of(address).unwrap() + 1) % NODES;
-        shell(bed, 0, &format!("{STANDIN} move {address} {target}"));
+        let holder = holder_of(address).unwrap();
+        sleep(next_move_from[holder].saturating_duration_since(Instant::now()));
+        shell(bed, 0, &format!("{STANDIN} move {address} {}", (holder + 1) % NODES));
+        next_move_from[holder] = Instant::now() + MOVES_APART;
     }
 }
 
@@ -73,7 +78,7 @@ fn fail_everywhere(bed: &Testbed, client: &Client) {
 
 /// Returns the nodes that have held the address, in that order.
 fn fail_over_repeatedly(bed: &Testbed, client: &Client) -> Vec<usize> {
-    let mut route = vec![holder_of(ADDRESS.into()).unwrap()];
+    let mut route = vec![answering_node(client)];
     for failover in 0..FAILOVERS {
         let holder = route[failover];
         fail_check(bed, holder);
@@ -83,9 +88,19 @@ fn fail_over_repeatedly(bed: &Testbed, client: &Client) -> Vec<usize> {
         repair_check(bed, holder);
         wait_until_healthy(bed, &ALL);
         wait_until_served();
-        route.push(holder_of(ADDRESS.into()).unwrap());
+        route.push(answering_node(client));
     }
     route
+}
+
+fn answering_node(client: &Client) -> usize {
+    let mut node = None;
+    let is_answered = comes_true(LIMIT, || {
+        node = client.answers(ADDRESS);
+        node.is_some()
+    });
+    assert_in_time!(is_answered, "no node answers");
+    node.unwrap()
 }
 
 /// Compares a figure such as "≤ 14.2 s" with the client's.

@@ -7,18 +7,32 @@ use standin_testbed::{Network, Testbed, assert_in_time};
 
 use super::{OPTIONS, PAGE, get_json, on_client, port_of};
 use crate::browser::Browser;
-use crate::common::bed::wait;
-use crate::{LIMIT, LONG_LEASES, hosts, shell, write};
+use crate::common::bed::{status, wait};
+use crate::{ALL, LIMIT, LONG_LEASES, NODES, hosts, shell, standin, write};
 
 pub(super) const GROUPS: usize = 80;
 
-/// Starts the first `running` nodes, which must be a majority, and waits until they serve every address.
-pub(super) fn start(name: &str, nodes: usize, running: usize) -> Option<Testbed> {
-    let bed = hosts(name, running)?;
+/// Starts the first three of so many nodes, and waits until they serve every address.
+pub(super) fn start(name: &str, nodes: usize) -> Option<Testbed> {
+    let bed = hosts(name, NODES)?;
     write(&bed, &configuration(nodes));
     bed.start_all().unwrap();
+    if nodes > NODES {
+        force_quorum(&bed);
+    }
     on_client(&bed.space("client"), wait_until_served);
     Some(bed)
+}
+
+fn force_quorum(bed: &Testbed) {
+    let all_are_up = || {
+        let status = status(bed, 0);
+        ALL.iter().all(|node| status["nodes"][node]["up"] == true)
+    };
+    wait(LIMIT, all_are_up, || status(bed, 0).to_string());
+
+    let arguments = "force-quorum --yes --no-probe";
+    wait(LIMIT, || bed.run_standin(0, arguments).unwrap().ok(), || standin(bed, 0, arguments));
 }
 
 fn configuration(nodes: usize) -> String {
@@ -26,7 +40,7 @@ fn configuration(nodes: usize) -> String {
         (0..nodes).map(|node| format!("'{}' = '{}'", node_name(node), Network::Private.address(node)));
     let nodes = Vec::from_iter(nodes).join(", ");
     let check = check_name();
-    let mut file = format!("nodes = {{ {nodes} }}\nnew-cluster = true\n{LONG_LEASES}{OPTIONS}");
+    let mut file = format!("nodes = {{ {nodes} }}\n{LONG_LEASES}{OPTIONS}");
 
     for group in 0..GROUPS {
         for address in addresses_of(group) {
@@ -38,6 +52,7 @@ fn configuration(nodes: usize) -> String {
             );
         }
     }
+    file += "[placement]\nreturn-home = false\n";
     file + &format!("[[check]]\nname = '{check}'\ncommand = 'test ! -e /run/sick'\nevery = '300ms'\n")
 }
 

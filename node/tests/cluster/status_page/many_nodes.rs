@@ -1,4 +1,4 @@
-//! The search and the layout, in a large cluster of which 11 of 20 nodes run.
+//! The search and the layout, in a large cluster of which 3 of 20 nodes run.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,6 @@ use crate::browser::{Browser, Screen, Theme};
 use crate::common::bed::wait;
 
 const NODES: usize = 20;
-const RUNNING: usize = 11;
 
 /// For each node whose state is one word, the number of lines that this takes.
 const LINES_OF_STATES: &str = "[...document.querySelectorAll('#nodes strong')]
@@ -39,9 +38,9 @@ const LOWEST_CONTRAST: &str = "{
 }";
 
 #[test]
-#[ignore = "slow: eleven daemons and Chromium"]
+#[ignore = "slow: many searches in Chromium"]
 fn slow_the_page_of_twenty_nodes_with_long_names_fits_and_finds_what_people_type() {
-    let Some(bed) = &large_cluster::start("page-nodes", NODES, RUNNING) else { return };
+    let Some(bed) = &large_cluster::start("page-nodes", NODES) else { return };
     on_client(&bed.space("client"), || {
         let long_address = addresses_of(4)[0];
         fail_over(bed, long_address);
@@ -96,10 +95,7 @@ fn a_group_can_be_opened_and_its_history_fits(browser: &mut Browser) {
     wait_for_answer(browser);
     assert_eq!(browser.texts("#addresses a.address"), members);
 
-    // The standbys, and then the nodes that cannot take over.
-    for _ in 0..2 {
-        browser.choose("#addresses button.more[aria-expanded=false]");
-    }
+    browser.choose("#addresses [data-label='Can take over'] button.more");
     let row = browser.text("#addresses tbody tr");
     for node in 0..NODES {
         assert!(row.contains(&node_name(node)), "node {node} is missing: {row}");
