@@ -115,9 +115,9 @@ fn assert_is_true(figure: &str, measured: Duration) {
         assert!(shown >= OUTAGE.as_secs_f64(), "{figure} is less than the outage");
     }
     // The client needs a moment to notice a new holder. The page counts from the last success of a check, and the
-    // client is answered until the check is down.
+    // client is answered until the check is down: up to two seconds in each of four events.
     assert_in_time!(shown > measured - 2.0, "{figure} for {measured} s");
-    assert_in_time!(shown < measured + 6.0, "{figure} for {measured} s");
+    assert_in_time!(shown < measured + 8.0, "{figure} for {measured} s");
 }
 
 fn row_of_address(table: &str) -> String {

@@ -33,6 +33,9 @@ fn force_quorum(bed: &Testbed) {
 
     let arguments = "force-quorum --yes --no-probe";
     wait(LIMIT, || bed.run_standin(0, arguments).unwrap().ok(), || standin(bed, 0, arguments));
+
+    // The other two connect anew when they adopt the forced node list.
+    wait(LIMIT, all_are_up, || status(bed, 0).to_string());
 }
 
 fn configuration(nodes: usize) -> String {
