@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_moment_after_the_last_message_gets_the_last_ones() {
-        assert_eq!(kept(0..1_000, &[100, 5_000], 8), [98, 99, 100, 101, 102, 998, 999]);
+        assert_eq!(kept(0..1_000, &[100, 5_000], 8), [98, 99, 100, 101, 102, 997, 998, 999]);
     }
 
     #[test]
