@@ -6,6 +6,7 @@
 //! `(MARGIN + 1) ^ HARMFUL_RUNS` = 64 times, however rare the harm is.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::Injection;
@@ -22,6 +23,10 @@ const HARMFUL_RUNS: u64 = 3;
 const SEEDS_MAX: u64 = 40;
 /// A remedy runs with so many times the seeds that it took.
 const MARGIN: u64 = 3;
+/// The most seeds with which a remedy runs against one pair.
+const REMEDY_SEEDS_MAX: u64 = SEEDS_MAX * MARGIN;
+/// If those run out, the pair must have struck with so many of them.
+const STRIKES_MIN: u64 = HARMFUL_RUNS * MARGIN;
 
 /// The changes that prevent the harm of a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -125,7 +130,7 @@ impl<'r> Search<'r> {
         let work = |(_, change): &(String, Change)| {
             metered(|spent| {
                 let result = try_pairs(&change.cluster, &pairs, Purpose::Screening, spent);
-                result.is_ok_and(|tried| tried.has_struck && tried.is_harmless(addresses))
+                result.is_ok_and(|tried| !tried.struck.is_empty() && tried.is_harmless(addresses))
             })
         };
 
@@ -167,25 +172,56 @@ impl<'r> Search<'r> {
         Err(CutShort::RareHarm)
     }
 
-    /// Whether a changed cluster withstands each pair with so many other seeds. It stops at the first harm.
+    /// Whether a changed cluster withstands each pair with so many other seeds. Only those with which the pair strikes count.
     fn holds(&mut self, changed: &Cluster, seeds_needed: &BTreeMap<&Pair, u64>) -> Result<bool, CutShort> {
+        let mut tallies: BTreeMap<&Pair, Tally> = seeds_needed
+            .iter()
+            .map(|(&pair, &needed)| (pair, Tally { needed, seeds: 0, strikes: 0 }))
+            .collect();
+        while tallies.values().any(|tally| !tally.next_seeds().is_empty()) {
+            if !self.withstands_next_seeds(changed, &mut tallies)? {
+                return Ok(false);
+            }
+        }
+
+        // A change can remove the moment for a pair, as when the first fault now leaves no standby for the second.
+        let fewest_strikes = tallies.values().map(|tally| tally.strikes).filter(|strikes| *strikes > 0).min();
+        Ok(fewest_strikes.is_some_and(|strikes| strikes >= STRIKES_MIN))
+    }
+
+    /// Tries each pair with the seeds that it still lacks, and counts them. It stops at the first harm.
+    fn withstands_next_seeds(
+        &mut self,
+        changed: &Cluster,
+        tallies: &mut BTreeMap<&Pair, Tally>,
+    ) -> Result<bool, CutShort> {
         self.check_budget()?;
 
-        let numbers: Vec<u64> = (1..=seeds_needed.values().copied().max().unwrap_or(0)).collect();
+        let mut due: BTreeMap<u64, Vec<&Pair>> = BTreeMap::new();
+        for (&pair, tally) in &mut *tallies {
+            for number in tally.next_seeds() {
+                due.entry(number).or_default().push(pair);
+                tally.seeds = number;
+            }
+        }
+
+        let numbers: Vec<u64> = due.keys().copied().collect();
         let addresses = self.addresses;
         let work = |number: &u64| {
-            let due = seeds_needed.iter().filter(|(_, needed)| **needed >= *number);
-            let pairs: Vec<&Pair> = due.map(|(pair, _)| *pair).collect();
             let cluster = with_other_seed(changed, *number);
-            metered(|spent| {
-                let result = try_pairs(&cluster, &pairs, Purpose::Confirming, spent);
-                result.is_ok_and(|tried| tried.is_harmless(addresses))
-            })
+            metered(|spent| try_pairs(&cluster, &due[number], Purpose::Confirming, spent))
         };
 
         let mut holds = true;
-        let tried = self.workers.run("pairs: seeds of a remedy", &numbers, work, |_, (passes, events)| {
-            holds &= passes;
+        let tried = self.workers.run("pairs: seeds of a remedy", &numbers, work, |_, (result, events)| {
+            match result {
+                Ok(tried) if tried.is_harmless(addresses) => {
+                    for pair in tried.struck {
+                        tallies.entry(pair).and_modify(|tally| tally.strikes += 1);
+                    }
+                }
+                _ => holds = false,
+            }
             self.spent += events;
             holds && self.spent <= self.allowed
         });
@@ -194,6 +230,26 @@ impl<'r> Search<'r> {
 
     const fn check_budget(&self) -> Result<(), CutShort> {
         if self.spent < self.allowed { Ok(()) } else { Err(CutShort::Budget) }
+    }
+}
+
+/// How far a remedy has come against one pair.
+struct Tally {
+    /// With how many seeds the pair should strike.
+    needed: u64,
+    /// How many seeds have been tried.
+    seeds: u64,
+    /// With how many of them the pair has struck.
+    strikes: u64,
+}
+
+impl Tally {
+    /// The numbers of the seeds to try next. There are none for a pair that has been tried and has never struck.
+    fn next_seeds(&self) -> Range<u64> {
+        let never_strikes = self.seeds > 0 && self.strikes == 0;
+        let missing = if never_strikes { 0 } else { self.needed - self.strikes };
+        let next = self.seeds + 1;
+        next..next + missing.min(REMEDY_SEEDS_MAX - self.seeds)
     }
 }
 
@@ -228,8 +284,8 @@ impl Purpose {
 struct Tried<'p> {
     /// How many addresses it served before the faults.
     addresses: usize,
-    /// Whether any of the pairs fits the cluster.
-    has_struck: bool,
+    /// The pairs whose faults have all found a host to strike.
+    struck: BTreeSet<&'p Pair>,
     harmful: BTreeSet<&'p Pair>,
 }
 
@@ -256,7 +312,8 @@ fn try_pairs<'p>(
     let calm = subject.calm()?;
     *spent += calm.events();
 
-    let mut tried = Tried { addresses: calm.addresses().len(), has_struck: false, harmful: BTreeSet::new() };
+    let mut tried =
+        Tried { addresses: calm.addresses().len(), struck: BTreeSet::new(), harmful: BTreeSet::new() };
     for first in calm.faults() {
         let label = Label::of(&first);
         let begun: Vec<&Pair> = pairs.iter().copied().filter(|pair| pair.first == label).collect();
@@ -265,7 +322,7 @@ fn try_pairs<'p>(
         }
 
         let (stage, harm) = subject.strike(&calm, &purpose.fault(&first), spent)?;
-        tried.has_struck |= begun.iter().any(|pair| pair.second.is_none());
+        tried.struck.extend(begun.iter().copied().filter(|pair| pair.second.is_none()));
         if harm.is_some() {
             tried.harmful.extend(begun);
             if tried.is_decided(purpose) {
@@ -282,7 +339,7 @@ fn try_pairs<'p>(
             }
 
             let (_, harm) = subject.strike(&stage, &purpose.fault(&second), spent)?;
-            tried.has_struck = true;
+            tried.struck.extend(ended.iter().copied());
             if harm.is_some() {
                 tried.harmful.extend(ended);
             }
@@ -305,6 +362,17 @@ mod tests {
         let pair = Pair { first: label(first), second: Some(label(second)) };
 
         Search::new(&rehearsal, 1, Workers { jobs, shows_progress: false }, allowed).remedies(&[pair])
+    }
+
+    #[test]
+    fn seeds_without_a_strike_are_made_up_for_within_a_limit() {
+        let next_seeds = |seeds, strikes| Tally { needed: 9, seeds, strikes }.next_seeds();
+
+        assert_eq!(next_seeds(0, 0), 1..10);
+        assert_eq!(next_seeds(9, 7), 10..12);
+        assert_eq!(next_seeds(REMEDY_SEEDS_MAX - 1, 2).count(), 1);
+        assert!(next_seeds(9, 9).is_empty());
+        assert!(next_seeds(9, 0).is_empty());
     }
 
     /// Nearly every change withstands one run of this pair.
