@@ -41,7 +41,7 @@ pub(super) struct Remedies {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum CutShort {
     Budget,
-    /// With other seeds the unchanged cluster is harmed so rarely that a change without effect would pass.
+    /// With other seeds each pair harms the unchanged cluster so rarely that a change without effect would pass.
     RareHarm,
     /// The unchanged cluster has crashed with another seed.
     Crash(String),
@@ -169,7 +169,13 @@ impl<'r> Search<'r> {
                 return Ok(needed);
             }
         }
-        Err(CutShort::RareHarm)
+        if needed.is_empty() {
+            return Err(CutShort::RareHarm);
+        }
+
+        // The other pairs tell a remedy from luck. It must still withstand the rare ones, with the most seeds.
+        needed.extend(open.into_keys().map(|pair| (pair, REMEDY_SEEDS_MAX)));
+        Ok(needed)
     }
 
     /// Whether a changed cluster withstands each pair with so many other seeds. Only those with which the pair strikes count.
