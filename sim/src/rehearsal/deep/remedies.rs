@@ -327,7 +327,12 @@ fn try_pairs<'p>(
             continue;
         }
 
-        let (stage, harm) = subject.strike(&calm, &purpose.fault(&first), spent)?;
+        let fault = purpose.fault(&first);
+        let (mut stage, mut harm) = subject.strike(&calm, &fault, spent)?;
+        // If the aggravated fault does harm alone, that is not the harm of a pair.
+        if harm.is_some() && fault != first && begun.iter().any(|pair| pair.second.is_some()) {
+            (stage, harm) = subject.strike(&calm, &first, spent)?;
+        }
         tried.struck.extend(begun.iter().copied().filter(|pair| pair.second.is_none()));
         if harm.is_some() {
             tried.harmful.extend(begun);
