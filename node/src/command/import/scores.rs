@@ -1,6 +1,7 @@
 //! VRRP priorities and preemption → `priority`, `preempt` and `return-home-after`.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use standin_core::time::Duration;
@@ -134,14 +135,25 @@ pub(super) fn scores(unit: &Unit<'_>, owners: &[IpAddr], nodes: &[IpAddr], notes
 /// Whether the instances of a sync group disagree so that no host takes it from another.
 fn no_host_outranks(unit: &Unit<'_>) -> bool {
     let outranks = |host: &Member<'_>, other: &Member<'_>| {
-        host.instances.iter().all(|one| {
-            let same = other.instances.iter().find(|same| same.name == one.name);
-            same.is_none_or(|same| one.priority > same.priority)
-        })
+        host.instances
+            .iter()
+            .all(|one| counterpart(one, other).is_none_or(|same| one.priority > same.priority))
     };
     let is_known_group = unit.hosts.len() >= unit.nodes.len().max(2) && unit.hosts[0].instances.len() > 1;
 
     is_known_group && !unit.hosts.iter().any(|host| unit.hosts.iter().any(|other| outranks(host, other)))
+}
+
+/// The same instance on another host. Names may differ between hosts, so they count only where the addresses do not decide.
+fn counterpart<'a>(instance: &Instance, host: &Member<'a>) -> Option<&'a Instance> {
+    let addresses: BTreeSet<IpAddr> = instance.addresses.iter().map(|one| one.address).collect();
+    let likeness = |other: &Instance| {
+        let shared = other.addresses.iter().filter(|one| addresses.contains(&one.address)).count();
+        (shared, other.name == instance.name)
+    };
+
+    let likeliest = host.instances.iter().copied().max_by_key(|other| likeness(other));
+    likeliest.filter(|other| likeness(other) != (0, false))
 }
 
 /// Among hosts with one priority that start together, that with `state MASTER` is the first to take the addresses.
@@ -213,7 +225,7 @@ fn report_members(unit: &Unit<'_>, notes: &mut Notes) {
     for host in &unit.hosts {
         for instance in &host.instances {
             let ranks_differently = |other: &Member<'_>| {
-                other.instances.iter().find(|same| same.name == instance.name).is_some_and(|same| {
+                counterpart(instance, other).is_some_and(|same| {
                     let (own, first) =
                         (instance.priority - same.priority, host.first.priority - other.first.priority);
                     if has_weights { own != first } else { own.signum() != first.signum() }

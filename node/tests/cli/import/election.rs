@@ -155,6 +155,27 @@ fn a_sync_group_fails_back_only_if_all_its_instances_outrank() {
 }
 
 #[test]
+fn the_instances_of_a_sync_group_are_paired_by_their_addresses() {
+    let group = |[first, second]: [&str; 2], priority: u8| {
+        format!(
+            "vrrp_sync_group G {{ group {{ {first}\n{second} }} }}\n\
+             vrrp_instance {first} {{ interface eth0\nvirtual_router_id 1\npriority {priority}\n\
+             virtual_ipaddress {{ 192.0.2.10/24 }} }}\n\
+             vrrp_instance {second} {{ interface eth0\nvirtual_router_id 2\npriority {}\n\
+             virtual_ipaddress {{ 192.0.2.11/24 }} }}\n",
+            250 - priority
+        )
+    };
+
+    for names in [["C", "D"], ["B", "A"]] {
+        let Outcome { toml, notes } = imported([group(["A", "B"], 150), group(names, 100)]);
+
+        assert!(toml.contains(STAYS), "{toml}");
+        assert!(notes.contains("different priorities or weights"), "{notes}");
+    }
+}
+
+#[test]
 fn most_numbers_end_at_their_last_digit() {
     let script = |lines: &str| format!("vrrp_script s {{ script /bin/true\n{lines} }}");
 
