@@ -70,6 +70,14 @@ fn a_script_is_followed_behind_any_wrapper() {
 }
 
 #[test]
+fn printed_text_is_a_command_if_any_shell_gets_it() {
+    for shell in ["sudo su", "dash", "sudo -u root sh", "sudo -i", "sh 2>/dev/null"] {
+        assert_reported("", &format!("echo 'systemctl stop keepalived' | {shell}"), "controls keepalived");
+    }
+    assert_eq!(notes("", "echo 'about to stop keepalived' | sudo tee /no/log"), []);
+}
+
+#[test]
 fn the_name_is_followed_through_arguments_and_variables() {
     for (arguments, lines) in [
         ("keepalived", "systemctl stop \"$1\""),

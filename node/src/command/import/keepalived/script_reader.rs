@@ -513,11 +513,15 @@ fn end_of_text(line: &str) -> Option<String> {
 fn runs_input(words: &[String]) -> bool {
     let mut names =
         words.iter().map(|word| base_name(word)).filter(|name| !name.starts_with('-') && *name != "sudo");
-    match names.next() {
-        Some("xargs" | "at" | "batch" | "ssh") => true,
-        Some("sh" | "bash") => names.next().is_none(),
-        _ => false,
+    if matches!(names.next(), Some("xargs" | "at" | "batch" | "ssh")) {
+        return true;
     }
+
+    // In `sudo tee` or `sh script`, the input is only data. A number is what remains of a redirection.
+    let mut with_roles = words.iter().zip(roles(words.iter().map(String::as_str)));
+    let runs_another = with_roles
+        .any(|(word, role)| matches!(role, Role::Program | Role::Script) && word.parse::<u8>().is_err());
+    !runs_another && words.iter().any(|word| runs_commands(word))
 }
 
 /// The files that a path with `*` in its last part stands for. Any other path stands for itself.
