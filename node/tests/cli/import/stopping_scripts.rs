@@ -125,6 +125,12 @@ fn a_missing_script_behind_a_wrapper_is_reported() {
 }
 
 #[test]
+fn a_missing_script_without_a_suffix_is_reported_behind_an_unknown_wrapper() {
+    assert_reported("", "cgexec -g cpu:x /usr/local/sbin/no-such-demote", "cannot be read");
+    assert_eq!(notes("", "cgexec -g cpu:x storectl /no/store"), []);
+}
+
+#[test]
 fn data_and_other_services_are_not_reported() {
     for (arguments, lines) in [
         ("", "export STORE=/no/store\nsudo -u nobody -i storectl -f -d $STORE"),

@@ -96,6 +96,13 @@ fn is_tool_path(word: &str) -> bool {
     is_in("bin sbin init.d", base_name(directory)) && !is_operators && !has_script_suffix(word)
 }
 
+/// Whether a path is like that of an operator's program, such as `/usr/local/sbin/demote`, and unlike one of data.
+fn is_operators_program_path(word: &str) -> bool {
+    let is_in_bin =
+        word.rsplit_once('/').is_some_and(|(directory, _)| is_in("bin sbin", base_name(directory)));
+    is_in_bin && !is_tool_path(word) && !word.contains([':', '=']) && !Path::new(word).is_dir()
+}
+
 #[derive(Default)]
 struct Reader {
     found: Findings,
@@ -365,7 +372,9 @@ impl Reader {
         let word =
             word.strip_prefix('-').and_then(|option| option.split_once('=')).map_or(word, |(_, value)| value);
         let first = word.split(SEPARATORS).next().unwrap_or(word);
-        let is_script = has_script_suffix(first) && first.contains('/') && !first.contains([':', '=']);
+        let is_script = (has_script_suffix(first) || is_operators_program_path(first))
+            && first.contains('/')
+            && !first.contains([':', '=']);
 
         if is_own_program(word) || (is_script && first == word) {
             self.follow(word, Role::Argument, at);
@@ -389,6 +398,7 @@ impl Reader {
         };
         let is_called = is_interpreted
             || is_script
+            || (role == Role::Argument && is_operators_program_path(word))
             || (role == Role::Program && at.is_shell && !word.contains(['=', ':', '<']));
 
         // `service` has a loop over all init scripts.
@@ -399,8 +409,10 @@ impl Reader {
                 continue;
             }
             let Err(error) = self.file(&path, at) else { continue };
+            let is_unreadable_program =
+                error.kind() == io::ErrorKind::PermissionDenied && is_own_program(word);
             // keepalived's own files have been reported as such.
-            if !is_called || at.is_quiet() || names_keepalived(word, false) {
+            if !(is_called || is_unreadable_program) || at.is_quiet() || names_keepalived(word, false) {
                 continue;
             }
 
