@@ -50,7 +50,8 @@ enum Times {
     Of(IpAddr),
 }
 
-/// The latest moves of the found addresses, and from or to the found nodes, or all without a search. The newest comes first.
+/// The latest moves of the found addresses, or else from or to the found nodes, or all without a search. The newest
+/// comes first.
 pub(super) fn recent(status: &Status, account: &Account, found: Option<&Found>, view: &View) -> Vec<Move> {
     let nothing = BTreeSet::new();
     let wanted = found.map_or(&nothing, |found| &found.addresses);
@@ -65,7 +66,6 @@ pub(super) fn recent(status: &Status, account: &Account, found: Option<&Found>, 
 
     if let Some((_, &address)) = examples.first_key_value()
         && examples.len() == 1
-        && found.is_some_and(|found| found.nodes.is_empty())
     {
         let events = account.events_of(address).rev().filter(|event| !is_first_placement(event));
         let moves = events.map(|event| Move::new(status, event, wanted, Times::Of(address), view));
@@ -74,7 +74,7 @@ pub(super) fn recent(status: &Status, account: &Account, found: Option<&Found>, 
 
     let is_wanted = |event: &&AccountEvent| {
         found.is_none_or(|found| {
-            [event.from, event.to].iter().flatten().any(|node| found.nodes.contains(node))
+            [event.from, event.to].iter().flatten().any(|node| found.means_addresses_of(*node))
                 || examples.values().any(|address| event.addresses.contains(*address))
         })
     };

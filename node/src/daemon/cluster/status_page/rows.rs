@@ -81,8 +81,8 @@ impl Table {
         table
     }
 
-    /// The rows of the found addresses and of those that the found nodes hold, or of all without a search. The worst comes
-    /// first, and the others are in the order of their addresses.
+    /// The rows of the found addresses, or else of those that the found nodes hold, or of all without a search. The worst
+    /// comes first, and the others are in the order of their addresses.
     pub(super) fn rows(&self, found: Option<&Found>) -> Vec<Row<'_>> {
         let mut alike = BTreeMap::<_, Vec<&Member>>::new();
         for member in self.members.iter().filter(|member| found.is_none_or(|found| self.is_in(member, found)))
@@ -102,7 +102,7 @@ impl Table {
 
     fn is_in(&self, member: &Member, found: &Found) -> bool {
         let holder = self.states[member.state].present.holder();
-        holder.is_some_and(|holder| found.nodes.contains(&holder))
+        holder.is_some_and(|holder| found.means_addresses_of(holder))
             || found.addresses.contains(&member.address)
     }
 }

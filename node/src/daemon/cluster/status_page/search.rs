@@ -34,6 +34,13 @@ pub(super) struct Found {
     pub(super) nodes: BTreeSet<IpAddr>,
 }
 
+impl Found {
+    /// Whether the search means the addresses of this node. A network that has both addresses and nodes means only the former.
+    pub(super) fn means_addresses_of(&self, node: IpAddr) -> bool {
+        self.addresses.is_empty() && self.nodes.contains(&node)
+    }
+}
+
 impl Index {
     pub(super) fn new(status: &Status, account: &Account) -> Self {
         let mut addresses = Vec::new();

@@ -111,6 +111,19 @@ fn a_network_or_a_part_finds_several_addresses_and_an_absent_address_none() {
 }
 
 #[test]
+fn a_network_with_a_node_finds_only_the_addresses_in_it() {
+    let inside = ip("10.0.0.100");
+    let mut story = Story::begin([inside, ADDRESS]);
+    story.fail_over(ADDRESS, 1, 150, 2);
+
+    let page = search(&(snapshot(story.status()), story.past()), "10.0.0.0/24");
+
+    assert_eq!(page["found"]["addresses"], 1);
+    assert_eq!(page["rows"][0]["addresses"]["listed"], json!([inside]));
+    assert_eq!(page["moves"], json!([]));
+}
+
+#[test]
 fn every_group_is_found_although_the_rows_have_no_room_for_groups() {
     let cluster = large_cluster();
     assert_eq!(answer(&cluster, &View::parse("page=2"))["rows"][6]["description"], "");
