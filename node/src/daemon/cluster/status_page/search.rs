@@ -7,6 +7,7 @@ use standin_cluster::{Account, NodeStatus, Status};
 
 use super::pattern::{self, Pattern};
 use super::rows;
+use crate::config::words::joined;
 
 /// What can be searched for in one copy of the status.
 #[derive(Debug)]
@@ -45,7 +46,10 @@ impl Index {
     pub(super) fn new(status: &Status, account: &Account) -> Self {
         let mut addresses = Vec::new();
         for known in &status.addresses {
-            addresses.push(Entry::new(known.address, known.group.as_deref(), &rows::description(known)));
+            // The description names only the holder's services, and there may be no holder.
+            let services: BTreeSet<&String> = known.services.iter().map(|service| &service.name).collect();
+            let text = format!("{}\n{}", rows::description(known), joined(services, "\n"));
+            addresses.push(Entry::new(known.address, known.group.as_deref(), &text));
         }
         let configured: BTreeSet<IpAddr> = status.addresses.iter().map(|known| known.address).collect();
         let removed = account.addresses().filter(|address| !configured.contains(address));

@@ -284,6 +284,16 @@ fn a_removed_address_keeps_its_history_and_can_be_found() {
 }
 
 #[test]
+fn an_unserved_address_is_found_by_its_unit() {
+    let mut status = status_with_secrets();
+    status.addresses[0].node = None;
+
+    let page = search(&(snapshot(status), one_failover().past()), "mail.service");
+
+    assert_eq!(page["found"], json!({ "addresses": 1, "nodes": [] }));
+}
+
+#[test]
 fn a_search_finds_no_private_text() {
     let cluster = (snapshot(status_with_secrets()), one_failover().past());
 
