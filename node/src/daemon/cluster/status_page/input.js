@@ -4,7 +4,7 @@
 /** The view that is on the screen. */
 let shownView = currentView();
 /** The overview from which an address was chosen, and where the viewer was in it. */
-const leftOverview = { view: {}, scroll: 0, focus: undefined };
+const leftOverview = { view: {}, scroll: 0, focus: undefined, openAddresses: [] };
 /** Enter was pressed in the search before its answer had arrived. */
 let isEnterPending = false;
 
@@ -16,10 +16,16 @@ function followLink() {
 
   if (shownView.address && !before.address) {
     leftOverview.view = before;
+    leftOverview.openAddresses = [...openAddresses];
     // It is not updated while it is hidden.
     byId("overview").classList.add("outdated");
   }
-  if (shownView.address !== before.address) clearHistory();
+  if (shownView.address !== before.address) {
+    clearHistory();
+    // A history begins with closed lists, as it does for those who get its link.
+    openAddresses.clear();
+    if (!shownView.address) for (const key of leftOverview.openAddresses) openAddresses.add(key);
+  }
   showControls();
 
   if (shownView.address && shownView.address !== before.address) {
