@@ -1,7 +1,6 @@
 //! The timelines and downtimes of `/page.json`, and the form of its times and hosts.
 
 use std::net::IpAddr;
-use std::ops::Range;
 
 use serde_json::{Value, json};
 use standin_cluster::{AddressSpan, SpanState, Status, UnixMicros};
@@ -23,12 +22,7 @@ pub(super) fn host(status: &Status, host: IpAddr) -> Value {
 }
 
 /// The last `limit` spans. One more marks the time of those that are left out.
-pub(super) fn spans(
-    status: &Status,
-    spans: &[AddressSpan],
-    lower_bounds: &[Range<UnixMicros>],
-    limit: usize,
-) -> Value {
+pub(super) fn spans(status: &Status, spans: &[AddressSpan], limit: usize) -> Value {
     let states: Vec<&[AddressSpan]> = spans.chunk_by(is_one_outage).collect();
     let omitted = states.len().saturating_sub(limit);
     let mut values = Vec::new();
@@ -53,9 +47,7 @@ pub(super) fn spans(
                 let at_most =
                     parts.iter().any(|part| matches!(part.state, SpanState::Down { at_most: true, .. }));
                 let length = time.end.0.abs_diff(time.start.0);
-                let may_be_longer = is_unobserved(at + 1)
-                    || at.checked_sub(1).is_some_and(is_unobserved)
-                    || lower_bounds.iter().any(|bound| bound.start < time.end && time.start < bound.end);
+                let may_be_longer = is_unobserved(at + 1) || at.checked_sub(1).is_some_and(is_unobserved);
                 value["kind"] = if is_planned { "planned" } else { "down" }.into();
                 value["downtime"] = json!(match (at_most, may_be_longer) {
                     (false, false) => Figure::Exact(length),

@@ -145,7 +145,7 @@ fn row_json(snapshot: &Snapshot, past: &Past, row: &Row<'_>, spans_max: usize, v
         "standbys": state.standbys,
         "no_standby": if state.present == Present::Unknown { "unknown" } else { "no node" },
         "obstacles": state.obstacles,
-        "spans": history_json::spans(status, &history.spans, &history.lower_bounds, spans_max),
+        "spans": history_json::spans(status, &history.spans, spans_max),
         "drawn_for": history.drawn_for,
         "totals": history_json::totals(&history.totals),
     })

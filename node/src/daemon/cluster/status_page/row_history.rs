@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::ops::Range;
 
-use standin_cluster::{Account, AddressSpan, UnixMicros};
+use standin_cluster::{Account, AddressSpan};
 
 use super::Snapshot;
 use super::downtime::{PERIODS, Total};
@@ -14,8 +13,6 @@ use super::timeline::{Present, Since, Timeline};
 pub(super) struct RowHistory {
     /// Those of the address with the longest downtime.
     pub(super) spans: Vec<AddressSpan>,
-    /// Its downtimes that are only lower bounds.
-    pub(super) lower_bounds: Vec<Range<UnixMicros>>,
     /// That address, if others differ from it.
     pub(super) drawn_for: Option<IpAddr>,
     /// Since when all of them have been in their present state.
@@ -42,7 +39,6 @@ impl RowHistory {
             let totals = Total::of_periods(&timeline, account.complete_since(), snapshot.now);
             Self {
                 spans: timeline.spans,
-                lower_bounds: timeline.lower_bounds,
                 drawn_for: is_mixed.then_some(address),
                 since: timeline.since,
                 totals,

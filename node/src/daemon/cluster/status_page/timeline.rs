@@ -59,8 +59,6 @@ pub(super) struct Timeline {
     pub(super) is_whole: bool,
     /// The last event whose downtime may be longer than its spans show, although no time around it is unobserved.
     pub(super) last_unmeasured: Option<UnixMicros>,
-    /// The downtimes that are only lower bounds.
-    pub(super) lower_bounds: Vec<Range<UnixMicros>>,
 }
 
 impl Timeline {
@@ -71,14 +69,8 @@ impl Timeline {
             && first.is_some_and(|event| event.from.is_none() && !event.is_found);
         let last_unmeasured = account.events_of(address).rev().find(|event| is_unmeasured(event));
         let last_unmeasured = last_unmeasured.map(|event| event.ended.unwrap_or(event.began));
-        let lower_bounds = account.events_of(address).filter_map(lower_bound).collect();
-        let mut timeline = Self {
-            spans: account.spans_of(address, now),
-            since: None,
-            is_whole,
-            last_unmeasured,
-            lower_bounds,
-        };
+        let mut timeline =
+            Self { spans: account.spans_of(address, now), since: None, is_whole, last_unmeasured };
 
         // Another node's clock may be ahead, and the spans then lack its latest events.
         let latest = account.events_of(address).next_back();
@@ -174,13 +166,6 @@ fn is_unmeasured(event: &AccountEvent) -> bool {
     matches!(event.downtime, EventDowntime::Unknown | EventDowntime::AtLeast(_))
         && event.from.is_some()
         && event.unobserved.is_none()
-}
-
-/// The time for which the addresses were down, if the event's downtime may be longer.
-fn lower_bound(event: &AccountEvent) -> Option<Range<UnixMicros>> {
-    let EventDowntime::AtLeast(length) = event.downtime else { return None };
-    let end = UnixMicros(event.began.0.saturating_add_unsigned(length.as_micros()));
-    Some(event.began..end.max(event.ended.unwrap_or(end)))
 }
 
 /// Whether two spans that follow each other are parts of one outage, of which one may be only a bound.

@@ -399,20 +399,6 @@ fn a_move_without_a_measured_downtime_makes_the_total_a_lower_bound() {
 }
 
 #[test]
-fn a_lower_bound_is_drawn_as_one_although_no_time_around_it_is_unobserved() {
-    let mut story = one_failover();
-    let bounded = story.failover(ADDRESS, 2, 500, Duration::from_secs(3));
-    story.record(vec![MoveRecord { at_least: true, ..bounded }]);
-
-    let page = story.page();
-
-    let row = &page["rows"][0];
-    assert_eq!(spans(row)[2..], ["served 152-500", "down 500-503", "served 503-10000"]);
-    assert_eq!(row["spans"][1]["downtime"], figure("exact", 2));
-    assert_eq!(row["spans"][3]["downtime"], figure("at_least", 3));
-}
-
-#[test]
 fn an_outage_that_may_have_begun_later_has_lasted_at_least_since_it_was_certain() {
     let mut story = Story::begin([ADDRESS]);
     let lost = MoveRecord { at_most: true, ..story.failover(ADDRESS, 0, NOW - 40, Duration::from_secs(2)) };
