@@ -80,7 +80,7 @@ fn initial_state(written: Option<State>, priority: i64, protocol: &Protocol) -> 
     let by_priority = if priority == OWNER { State::Master } else { State::Backup };
     let is_overridden = protocol.strict.is_some() || (protocol.uses_ah() && priority != OWNER);
 
-    written.filter(|_| !is_overridden).unwrap_or(by_priority)
+    if is_overridden { by_priority } else { written.unwrap_or(by_priority) }
 }
 
 fn preempts(block: &Statement, instance: &Instance, initial: State, notes: &mut Notes) -> bool {
@@ -103,7 +103,10 @@ fn preempts(block: &Statement, instance: &Instance, initial: State, notes: &mut 
 }
 
 fn preempt_delay(block: &Statement, instance: &Instance, initial: State, notes: &mut Notes) -> Duration {
-    let Some(line) = block.last("preempt_delay").filter(|_| instance.preempts) else { return Duration::ZERO };
+    if !instance.preempts {
+        return Duration::ZERO;
+    }
+    let Some(line) = block.last("preempt_delay") else { return Duration::ZERO };
 
     let problem = match seconds(line.first()).filter(|delay| *delay <= DELAY_MAX) {
         None => format!("takes seconds from 0 to 1000, not {}", quoted(line.first())),
@@ -119,7 +122,10 @@ fn preempt_delay(block: &Statement, instance: &Instance, initial: State, notes: 
 fn report_dropped_packets(block: &Statement, instance: &Instance, notes: &mut Notes) {
     let may_accept = instance.protocol.version == Version::Three && block.last("accept").is_some();
 
-    if let Some(place) = instance.protocol.strict.filter(|_| instance.priority != OWNER && !may_accept) {
+    if let Some(place) = instance.protocol.strict
+        && instance.priority != OWNER
+        && !may_accept
+    {
         let what = "in strict mode keepalived drops packets to the virtual addresses, except with priority 255, or with \
                     `accept` in VRRP version 3; Standin accepts them";
         notes.add(Kind::Minor, place, what);

@@ -71,15 +71,20 @@ impl Protocol {
         let own_version = block.all("version").find_map(version);
         let version = if instance.is_ipv4() {
             own_version.or(globals.all("vrrp_version").filter_map(version).last()).unwrap_or_default()
+        } else if strict.is_some() {
+            Version::Three
         } else {
-            own_version.filter(|_| strict.is_none()).unwrap_or(Version::Three)
+            own_version.unwrap_or(Version::Three)
         };
         let can_authenticate = strict.is_none() && version == Version::Two && instance.is_ipv4();
 
         let interval = interval(block, version, notes);
         let adverts_line = block.last("down_timer_adverts").or(globals.last("vrrp_down_timer_adverts"));
         let mut adverts = adverts_line.map_or(ADVERTS, |line| number(line, 1..=100, ADVERTS, notes));
-        if let Some(line) = adverts_line.filter(|_| strict.is_some() && adverts != ADVERTS) {
+        if let Some(line) = adverts_line
+            && strict.is_some()
+            && adverts != ADVERTS
+        {
             notes.mistake(line.place, format!("keepalived ignores `{}` in strict mode", line.keyword()));
             adverts = ADVERTS;
         }
@@ -90,7 +95,7 @@ impl Protocol {
             version,
             router_id: router_ids.filter(|id| *id > 0).last(),
             multicast_group: instance.peers.is_empty().then(|| multicast_group(block, globals, instance)),
-            authentication: authentication(block).filter(|_| can_authenticate),
+            authentication: if can_authenticate { authentication(block) } else { None },
             interval,
             master_down: Duration::from_micros(interval.as_micros() * adverts as u64),
             advert_place: block.last("advert_int").or(adverts_line).map(|line| line.place),

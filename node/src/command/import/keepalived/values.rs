@@ -43,7 +43,11 @@ pub(super) fn leading_number(text: &str) -> i64 {
 
 /// Seconds, also parts of one; none if they are none.
 pub(super) fn seconds(text: &str) -> Option<Duration> {
-    let seconds: f64 = text.parse().ok().filter(|_| !text.contains(['e', 'E']))?;
+    if text.contains(['e', 'E']) {
+        return None;
+    }
+
+    let seconds: f64 = text.parse().ok()?;
     let micros = (0.0..=4_294.0 * 1_000.0).contains(&seconds).then(|| (seconds * 1e6).round() as u64)?;
     Some(Duration::from_micros(micros))
 }
