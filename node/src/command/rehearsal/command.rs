@@ -90,7 +90,7 @@ fn claim_latency(text: &str) -> Result<Duration, String> {
 /// When the first minute is over, in which everything starts.
 const AT: u64 = 60;
 
-/// What the simulator is told about a cluster. With `--host`, a node sends it as JSON.
+/// The description of a cluster for the simulator. With `--host`, a node sends it as JSON.
 #[derive(Serialize, Deserialize)]
 struct Scenario {
     text: String,

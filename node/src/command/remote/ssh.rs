@@ -24,7 +24,7 @@ const DECODE: &str = r#"for a in "$@"; do shift; a=$(printf %b. "$a"); set -- "$
 pub(super) enum Streams {
     /// This program, which gets both streams as one.
     Merged,
-    /// Whoever reads this program's.
+    /// The readers of this program's standard output and standard error.
     Separate,
     /// The user, who also answers sudo.
     Terminal,

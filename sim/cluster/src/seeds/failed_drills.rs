@@ -142,7 +142,7 @@ fn clear(it: &mut Script<'_>, drill: &Drill) {
     }
 }
 
-/// Sometimes a host cannot store what it is told.
+/// Sometimes a host cannot store the result of a drill.
 fn with_disk_fault(it: &mut Script<'_>, drill: &Drill, tell: fn(&mut Script<'_>, &Drill)) {
     if it.chance(85) {
         return tell(it, drill);
