@@ -34,6 +34,7 @@ use crate::config::{self, effective_port, routing_tables};
 use crate::control::SOCKET;
 use crate::os::instance::{self, Instance};
 use crate::os::{lockfile, privileges};
+use crate::runtime::cluster_key::key_file;
 use crate::runtime::jobs::files::read_json;
 use crate::state_files::last_reload::IN_FORCE;
 use crate::state_files::{founders, unfinished_apply};
@@ -111,6 +112,11 @@ fn carry_out(request: Request, disk: &mut Option<Disk>, recipient: &Recipient) -
         (Request::Store(unfinished), Some(disk)) => {
             let run = unfinished.map(|unfinished| StoredRun { unfinished, undo: disk.undo.clone() });
             store(run.as_ref()).map(|()| Value::Null)
+        }
+        (Request::GenerateKey, Some(disk)) => {
+            let secret = key_file::generate()?;
+            disk.learn(secret);
+            Ok(json!(label(&secret)))
         }
         (Request::ReadSealedKey { key, recipient }, Some(disk)) => {
             Ok(json!(recipient.seal(&disk.secret(key)?)?))

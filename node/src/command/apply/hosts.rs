@@ -12,8 +12,8 @@ use standin_cluster::Suggested;
 
 use super::Apply;
 use super::destinations::{self, Destinations, Remembered};
-use super::protocol::{HostState, Request, Secret, label};
-use super::sealing::{Recipient, Sealed};
+use super::protocol::{HostState, Request};
+use super::sealing::Sealed;
 use super::session::Session;
 use super::survey::Survey;
 use crate::command::failure::{Failure, Outcome};
@@ -39,10 +39,10 @@ pub(super) struct Hosts {
     defaults: BTreeSet<IpAddr>,
     /// The names of the nodes that have one: in the new file, or else so far.
     names: BTreeMap<IpAddr, String>,
-    /// The keys that have had to travel, and a new one.
-    secrets: BTreeMap<Label, Secret>,
-    /// The keys that each host has been sent.
-    sent: BTreeSet<(IpAddr, Label)>,
+    /// The key that the local node has generated, in case the run needs a new one.
+    pub(super) fresh_key: Label,
+    /// The keys that each host has received or generated during this run.
+    acquired: BTreeSet<(IpAddr, Label)>,
     /// The last one that was typed for sudo.
     password: Option<String>,
 }
@@ -51,6 +51,7 @@ pub(super) struct Hosts {
 pub(super) struct Local {
     session: Session,
     pub(super) state: HostState,
+    fresh_key: Label,
     password: Option<String>,
     remote: Option<Destination>,
 }
@@ -82,7 +83,9 @@ impl Local {
             }
             routing_tables::use_those_of(name, state.routing_tables.clone());
         }
-        Ok(Self { session, state, password, remote: remote.cloned() })
+
+        let fresh_key = session.ask(&Request::GenerateKey).map_err(failed)?;
+        Ok(Self { session, state, fresh_key, password, remote: remote.cloned() })
     }
 
     /// Its node in the new file, or else the one that it is or was. `draft` is the path of a file that is not its own.
@@ -124,15 +127,10 @@ impl Local {
 
 impl Hosts {
     /// Logs in to the file's nodes and to those that leave, except for the ones that a flag names.
-    pub(super) fn open(
-        arguments: &Apply,
-        file: &ClusterFile,
-        local: Local,
-        fresh_key: Secret,
-    ) -> Outcome<Self> {
+    pub(super) fn open(arguments: &Apply, file: &ClusterFile, local: Local) -> Outcome<Self> {
         local.refuse_virtual_ip(file)?;
         let own = local.node(file, arguments.file.as_deref())?;
-        let Local { session, state, password, remote } = local;
+        let Local { session, state, fresh_key, password, remote } = local;
         let stored = state
             .unfinished
             .iter()
@@ -148,7 +146,6 @@ impl Hosts {
             .chain(file.names.iter().map(|(node, name)| (*node, String::from(*name))))
             .collect();
         let survey = Survey { local: own, hosts: [(own, state)].into() };
-        let secrets = [(label(&fresh_key), fresh_key)].into();
         let mut hosts = Self {
             survey,
             sessions: [(own, session)].into(),
@@ -156,8 +153,8 @@ impl Hosts {
             destinations: Destinations::new(),
             defaults: BTreeSet::new(),
             names,
-            secrets,
-            sent: BTreeSet::new(),
+            fresh_key,
+            acquired: [(own, fresh_key)].into(),
             password,
         };
         let remote_name = hosts.remote.is_some().then(|| hosts.name(own));
@@ -394,30 +391,27 @@ impl Hosts {
         Ok(failure.map(|why| format!("{}: {why}", self.name(node))))
     }
 
-    /// Those of these keys that a host lacks, sealed for it.
+    /// Those of these keys that a host lacks. Other hosts seal them for it, so this process cannot read them.
     pub(super) fn sealed_keys_for(&mut self, node: IpAddr, keys: &[Label]) -> Result<Vec<Sealed>, String> {
         let mut sealed = Vec::new();
         for key in keys {
-            if !self.survey.hosts[&node].keys.contains(key) && self.sent.insert((node, *key)) {
-                let secret = self.secret(*key)?;
-                let public_key = self.survey.hosts[&node].public_key.as_ref();
-                sealed.push(public_key.ok_or("the host's release cannot decrypt a key")?.seal(&secret)?);
+            if !self.survey.hosts[&node].keys.contains(key) && self.acquired.insert((node, *key)) {
+                sealed.push(self.read_sealed_key(*key, node)?);
             }
         }
         Ok(sealed)
     }
 
-    fn secret(&mut self, key: Label) -> Result<Secret, String> {
-        if let Some(secret) = self.secrets.get(&key) {
-            return Ok(*secret);
-        }
+    fn read_sealed_key(&mut self, key: Label, target: IpAddr) -> Result<Sealed, String> {
+        let owner = if key == self.fresh_key {
+            self.survey.local
+        } else {
+            self.survey.owner_of(key).ok_or("no host has the key")?
+        };
+        let public_key = self.survey.hosts[&target].public_key.clone();
+        let recipient = public_key.ok_or("the host's release cannot decrypt a key")?;
 
-        let owner = self.survey.owner_of(key).ok_or("no host has the key")?;
-        let recipient = Recipient::new()?;
-        let sealed = self.ask(owner, &Request::ReadSealedKey { key, recipient: recipient.public_key() })?;
-        let secret = recipient.open(&sealed)?;
-        self.secrets.insert(key, secret);
-        Ok(secret)
+        self.ask(owner, &Request::ReadSealedKey { key, recipient })
     }
 
     /// An error names the host.

@@ -57,7 +57,7 @@ pub(crate) use self::host::serve;
 use self::hosts::{Hosts, Local};
 use self::plan::{Goal, Plan, Step};
 use self::preview::Checked;
-use self::protocol::{Request, Scripts, label};
+use self::protocol::{Request, Scripts};
 use super::failure::{Failure, Outcome, well_if};
 use super::preflight::other_holders;
 use super::remote::Destination;
@@ -66,8 +66,6 @@ use crate::config::ClusterFile;
 use crate::config::words::joined;
 use crate::os::instance::{self, Instance};
 use crate::os::privileges;
-
-use crate::runtime::cluster_key::key_file;
 
 /// How long the cluster may take to become healthy before its verdict is shown.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -236,8 +234,7 @@ fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome<(Goal, Cop
     let files = files.without_temporary();
     let file = files.parse(&path).map_err(invalid)?;
 
-    let fresh_key = key_file::generate().map_err(Failure::refused)?;
-    let mut hosts = Hosts::open(arguments, &file, local, fresh_key)?;
+    let mut hosts = Hosts::open(arguments, &file, local)?;
     refuse_unsafe_files(&files, &hosts)?;
     let local = hosts.survey.local;
     let scripts = read_scripts(&file, local, &mut hosts).map_err(Failure::refused)?;
@@ -261,7 +258,7 @@ fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome<(Goal, Cop
         file,
         rotates_key: arguments.rotate_key,
         starts_daemons: !arguments.no_start,
-        fresh_key: label(&fresh_key),
+        fresh_key: hosts.fresh_key,
         outdated: copies.outdated(),
     };
     Ok((goal, copies, hosts))

@@ -79,7 +79,7 @@ pub(super) enum Request {
     Status,
     /// Stores what a later run has to finish, or removes that.
     Store(Option<Unfinished>),
-    /// Answers with a key that the host has had during this run, as [`Sealed`].
+    /// Answers with a key that the host has had during this run, as [`Sealed`] for another host. Unknown to 0.8.0.
     ReadSealedKey { key: Label, recipient: PublicKey },
     /// Answers with the [`Scripts`] among these paths. Each comes with whether a command is known to run it.
     ReadScripts(BTreeMap<String, bool>),
@@ -106,6 +106,8 @@ pub(super) enum Request {
     ReadRun(String),
     /// This run is an undo. From now on, `Store` stores that too.
     MarkUndo(Choice),
+    /// Generates a key, and answers with its label. The key stays in the host's memory until an `Install` names it.
+    GenerateKey,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,4 +1,5 @@
-//! Encrypts a cluster key on its way between `apply` and `apply-host`, whose messages sudo may record.
+//! Encrypts a cluster key on its way from one `apply-host` to another. sudo may record their messages, and `apply`, which
+//! relays them, may run on a workstation that swaps or hibernates.
 //!
 //! The recipient's key pair exists only in its memory, so nobody can open a recorded message later. Authentication is
 //! the job of ssh and sudo.

@@ -23,13 +23,12 @@ use super::hosts::{Hosts, Local};
 use super::plan::Goal;
 use super::preview::printable;
 use super::previous::PREVIOUS;
-use super::protocol::{HostState, Request, label};
+use super::protocol::{HostState, Request};
 use super::{Apply, read_scripts, refuse_unknown_scripts, refuse_unsafe_files};
 use crate::command::failure::{Failure, Outcome};
 use crate::command::remote::Destination;
 use crate::command::table;
 use crate::config::ClusterFile;
-use crate::runtime::cluster_key::key_file;
 
 /// Finds the earlier files, and logs in to their nodes and to the present ones.
 pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome<(Goal, Copies, Hosts)> {
@@ -39,8 +38,7 @@ pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome
     let place = remote.map_or_default(|destination| format!("{destination}: "));
     let present = in_use.parse(&own.config_file).map_err(|why| Failure::config(format!("{place}{why}")))?;
     let flags = flags_for_present_nodes(arguments, &present, own);
-    let fresh_key = key_file::generate().map_err(Failure::refused)?;
-    let mut hosts = Hosts::open(&flags, &present, local, fresh_key)?;
+    let mut hosts = Hosts::open(&flags, &present, local)?;
 
     let choice = find_run(&mut hosts).map_err(Failure::refused)?;
     let mut saved = read_directories(&choice, &mut hosts).map_err(Failure::refused)?;
@@ -79,7 +77,7 @@ pub(super) fn gather(arguments: &Apply, remote: Option<&Destination>) -> Outcome
         file,
         rotates_key: false,
         starts_daemons: !arguments.no_start,
-        fresh_key: label(&fresh_key),
+        fresh_key: hosts.fresh_key,
         outdated: copies.outdated(),
     };
     Ok((goal, copies, hosts))

@@ -22,6 +22,25 @@ esac
 sed -u "$FILTER" | connect "$host" "$command"
 "#;
 
+/// A `FILTER` that holds back the requests after which keys have travelled, each until `held` is removed.
+const HOLD: &str = r#"/"Install"\|"Finish"/e touch held; while test -e held; do sleep 0.1; done"#;
+
+/// Prints the writable memory of the process whose ID is its argument.
+const PRINT_MEMORY: &str = r#"import sys
+with open(f"/proc/{sys.argv[1]}/maps") as maps, open(f"/proc/{sys.argv[1]}/mem", "rb", 0) as memory:
+    for span, permissions, *_ in map(str.split, maps):
+        if permissions.startswith("rw"):
+            start, end = (int(address, 16) for address in span.split("-"))
+            memory.seek(start)
+            sys.stdout.buffer.write(memory.read(end - start))"#;
+
+/// Prints the forms in which its input has the bytes that its argument gives in hexadecimal.
+const FIND_BYTES: &str = r#"import sys
+wanted = bytes.fromhex(sys.argv[1])
+forms = {"bytes": wanted, "text": wanted.hex().encode(), "JSON": ",".join(map(str, wanted)).encode()}
+memory = sys.stdin.buffer.read()
+print(*(name for name, form in forms.items() if form in memory))"#;
+
 const DEPLOY: &str = "standin --host admin@10.0.0.1 apply --yes repo/standin.toml";
 
 /// Hosts that cannot log in to each other, and a workstation with a checkout in `repo`.
@@ -114,6 +133,31 @@ END"#,
         assert_eq!(self.reader.on(self.workstation, &search), "");
     }
 
+    /// Runs a command of `apply` that must succeed. At each request that [`HOLD`] names, appends its memory to `/run/memory`.
+    fn run_and_record_memory(&self, command: &str) {
+        self.run(&format!(
+            "(set +e; FILTER='{HOLD}' {command} & echo $! >pid; wait $!; echo $? >status) </dev/null >output 2>&1 &"
+        ));
+
+        let record = format!(
+            "cd /run/user
+             until test -s status; do
+                 if test -e held; then python3 -c '{PRINT_MEMORY}' $(cat pid) >>/run/memory; rm held; fi
+                 sleep 0.1
+             done
+             cat output; exit $(cat status)"
+        );
+        self.reader.on(self.workstation, &record);
+    }
+
+    /// The forms in which the recorded memory has these bytes.
+    fn find_in_memory(&self, hex: &str) -> String {
+        self.reader
+            .on(self.workstation, &format!("python3 -c '{FIND_BYTES}' {hex} </run/memory"))
+            .trim()
+            .into()
+    }
+
     /// Waits until the first node reports an unfinished run, and no node is locked.
     fn await_unfinished(&self) {
         self.run(
@@ -177,6 +221,25 @@ fn slow_a_workstation_rotates_the_key_and_replaces_a_host() {
     site.run("until standin --host admin@10.0.0.3 status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
     site.assert_workstation_lacks(&retired);
     site.assert_workstation_lacks(&current);
+}
+
+/// What a process has in its memory can reach the disk through swap or hibernation.
+#[test]
+#[ignore = "slow: it changes the key and the nodes"]
+fn slow_no_key_is_in_the_memory_of_the_workstation() {
+    let Some(site) = Site::founded("checkout-mem", 3) else { return };
+    let retired = site.key(0);
+
+    // A node that joins during a rotation gets both keys.
+    site.run(r#"sed -i '1s/ }$/, c = "10.0.0.3" }/' repo/standin.toml"#);
+    site.run_and_record_memory(&format!("{DEPLOY} --rotate-key"));
+    let current = site.key(0);
+    assert_ne!(current, retired);
+    assert_eq!(site.key(2), current);
+
+    let configuration = site.run("cat repo/standin.toml");
+    assert_eq!(site.find_in_memory(&hex::encode(configuration)), "bytes", "the search misses the heap");
+    assert_eq!([site.find_in_memory(&retired), site.find_in_memory(&current)], ["", ""]);
 }
 
 #[test]
@@ -298,6 +361,8 @@ fn slow_only_the_named_node_must_be_later_than_0_8_0() {
     site.run(&format!("mkdir repo/standin.d; echo '# new' >repo/standin.d/a.toml; {DEPLOY}"));
     assert_eq!(site.files(1), site.files(0));
     assert_eq!(site.reader.on(1, "stat -c %a /etc/standin/standin.d/a.toml"), "600\n");
+
+    site.assert_refuses(&format!("{DEPLOY} --rotate-key"), 1, "a key must be copied to or from");
 
     // The other direction.
     site.reader.on(site.workstation, "cp /run/programs/connect /run/shared/ssh");
