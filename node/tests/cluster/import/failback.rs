@@ -49,9 +49,27 @@ const PROTOCOL: [&[&str]; 4] = [
 struct Unit {
     /// Each instance's lines on each host.
     instances: Vec<[String; 2]>,
+    election: Election,
     /// What the import makes of this unit alone.
     toml: String,
     notes: String,
+}
+
+/// What keepalived's election comes to. It follows from the drawn lines, never from the import.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Election {
+    OneHolder,
+    /// The hosts discard each other's adverts.
+    SplitBrain,
+    /// Both hosts have priority 255, and take the address from each other.
+    TwoOwners,
+}
+
+/// A host discards adverts that differ from its own in any of these.
+#[derive(PartialEq, Eq)]
+enum Adverts<'a> {
+    Version2 { seconds: u8, password: Option<&'a str> },
+    Version3,
 }
 
 #[test]
@@ -67,8 +85,7 @@ fn slow_imported_files_fail_back_like_keepalived() {
                 let mut draw = Draw(Rng::new(seed as u64, 0));
                 let globals = GLOBALS[seed];
                 let drawn = std::iter::repeat_with(|| Unit::draw(&mut draw, globals));
-                // Two address owners take the address from each other, which the import reports.
-                let units = drawn.filter(|unit| !unit.notes.contains("several hosts have priority 255"));
+                let units = drawn.filter(|unit| unit.election != Election::TwoOwners);
 
                 // `return-home-after` applies to a whole file.
                 let (delayed, prompt): (Vec<_>, Vec<_>) =
@@ -141,11 +158,11 @@ fn compare(name: &str, globals: &str, units: &[Unit]) -> usize {
     failbacks
 }
 
-/// Describes each address that another host serves than under keepalived. Both serve exactly where a note says so.
+/// Describes each address that another host serves than under keepalived. In a split brain, both of keepalived's must serve.
 fn differences(units: &[&Unit], theirs: &[Vec<usize>], ours: &[Vec<usize>]) -> String {
     let mut text = String::new();
     for ((unit, theirs), ours) in units.iter().zip(theirs).zip(ours) {
-        let expected = if unit.notes.contains("they all serve") { &[0, 1][..] } else { ours };
+        let expected = if unit.election == Election::SplitBrain { &[0, 1][..] } else { ours };
         if theirs != expected || ours.len() != 1 {
             let _ = writeln!(
                 text,
@@ -166,7 +183,9 @@ impl Unit {
             let second = if size == 1 && draw.one_in(5) { protocol(draw) } else { first.clone() };
             [first, second].map(|protocol| election(draw) + &protocol)
         });
-        let unit = Self { instances: instances.collect(), toml: String::new(), notes: String::new() };
+        let instances: Vec<_> = instances.collect();
+        let election = Election::of(globals, &instances);
+        let unit = Self { instances, election, toml: String::new(), notes: String::new() };
 
         let directory = tempfile::tempdir().unwrap();
         let files = [0, 1].map(|host| {
@@ -175,8 +194,73 @@ impl Unit {
             file
         });
         let imported = import(&files, &nodes()).unwrap();
-        Self { toml: imported.toml, notes: report(&imported.notes), ..unit }
+        let unit = Self { toml: imported.toml, notes: report(&imported.notes), ..unit };
+
+        unit.assert_election_is_reported();
+        unit
     }
+
+    /// Standin differs on purpose where the election fails, so the import must report that, and only that.
+    fn assert_election_is_reported(&self) {
+        for (election, note) in [
+            (Election::SplitBrain, "they all serve"),
+            (Election::TwoOwners, "several hosts have priority 255"),
+        ] {
+            assert_eq!(
+                self.notes.contains(note),
+                self.election == election,
+                "{:?}: {:?}\n{}",
+                self.election,
+                self.instances,
+                self.notes
+            );
+        }
+    }
+}
+
+impl Election {
+    fn of(globals: &str, instances: &[[String; 2]]) -> Self {
+        if instances.iter().any(|[first, second]| Adverts::of(globals, first) != Adverts::of(globals, second))
+        {
+            Self::SplitBrain
+        } else if instances.iter().any(|hosts| hosts.iter().all(|lines| is_owner(lines))) {
+            Self::TwoOwners
+        } else {
+            Self::OneHolder
+        }
+    }
+}
+
+impl<'a> Adverts<'a> {
+    /// Knows only the lines of [`GLOBALS`] and [`PROTOCOL`].
+    fn of(globals: &str, lines: &'a str) -> Self {
+        let has = |wanted: &str| lines.lines().any(|line| line == wanted);
+        if has("version 3") || (globals == "vrrp_version 3" && !has("version 2")) {
+            return Self::Version3;
+        }
+
+        // Eight characters of a password count. Each `auth_type` has its own password, which therefore stands for both.
+        let is_strict = has("strict_mode") || (globals == "vrrp_strict" && !has("strict_mode off"));
+        let password = values(lines, "auth_pass").first().map(|&whole| whole.get(..8).unwrap_or(whole));
+        Self::Version2 {
+            seconds: if has("advert_int 2") { 2 } else { 1 },
+            password: if is_strict { None } else { password },
+        }
+    }
+}
+
+/// Whether these lines of [`ELECTION`] give an instance priority 255.
+fn is_owner(lines: &str) -> bool {
+    match values(lines, "priority")[..] {
+        [] => matches!(values(lines, "state")[..], ["MASTER"] | ["MASTER", "BACKUP"]),
+        [.., priority] => priority == "255",
+    }
+}
+
+/// The word after each use of a keyword. As in keepalived, a no-break space is a letter.
+fn values<'a>(lines: &'a str, keyword: &str) -> Vec<&'a str> {
+    let uses = lines.lines().filter_map(|line| line.strip_prefix(keyword)?.strip_prefix(' '));
+    uses.filter_map(|rest| rest.split(' ').next()).collect()
 }
 
 /// Now and then a line has a no-break space.
