@@ -3,6 +3,7 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 
+use nix::unistd::{Uid, setfsuid};
 use standin_node::command::import::{Kind, Note, import, report};
 
 /// Scripts beside the check, in `DIR`.
@@ -126,8 +127,37 @@ fn a_missing_script_behind_a_wrapper_is_reported() {
 
 #[test]
 fn a_missing_script_without_a_suffix_is_reported_behind_an_unknown_wrapper() {
-    assert_reported("", "cgexec -g cpu:x /usr/local/sbin/no-such-demote", "cannot be read");
-    assert_eq!(notes("", "cgexec -g cpu:x storectl /no/store"), []);
+    for directory in
+        ["/usr/local/sbin", "/etc/keepalived", "/usr/local/etc/keepalived/web", "/no/scripts", "DIR"]
+    {
+        assert_reported("", &format!("cgexec -g cpu:x {directory}/no-such-demote"), "cannot be read");
+    }
+}
+
+#[test]
+fn a_missing_argument_that_looks_like_data_is_not_reported() {
+    for path in ["/no/store", "/etc/keepalived/no-such.pem", "DIR/state.json", "DIR/hooks"] {
+        assert_eq!(notes("", &format!("cgexec -g cpu:x storectl {path}")), [], "{path}");
+    }
+}
+
+#[test]
+fn a_script_that_the_user_may_not_read_is_reported_behind_an_unknown_wrapper() {
+    // Root reads any file. This changes only this thread, and nothing for another user.
+    let user = setfsuid(Uid::from_raw(65_534));
+    let directory = tempfile::tempdir().unwrap();
+    let script = directory.path().join("demote");
+    fs::write(&script, "#!/bin/sh\nsystemctl stop keepalived").unwrap();
+    let call = format!("cgexec -g cpu:x {}", script.display());
+
+    fs::set_permissions(&script, Permissions::from_mode(0o111)).unwrap();
+    assert_reported("", &call, "cannot be read: Permission denied");
+
+    fs::set_permissions(&directory, Permissions::from_mode(0o000)).unwrap();
+    assert_reported("", &call, "cannot be read: Permission denied");
+
+    fs::set_permissions(&directory, Permissions::from_mode(0o700)).unwrap();
+    setfsuid(user);
 }
 
 #[test]
@@ -155,7 +185,49 @@ fn data_and_other_services_are_not_reported() {
 }
 
 #[test]
+fn what_only_looks_like_a_missing_script_is_not_reported() {
+    for lines in [
+        "source ~/.bash_profile\n. /no/home/.bashrc\n. /no/rc.d/init.d/functions",
+        "[[ -n $x && ! -f /no/down && -e /no/up ]] && exit 1",
+        "timeout 1 bash -c '</dev/tcp/127.0.0.1/80'",
+        "python3 - <<END\nprint(1/2)\nEND",
+        "bash << END\ntrue\nEND",
+        "awk '\n/down/ { exit 1 }\n'",
+    ] {
+        assert_eq!(notes("", lines), [], "{lines}");
+    }
+}
+
+#[test]
+fn a_logging_function_gets_a_message_unless_that_has_a_command() {
+    assert_eq!(notes("", "write_log INFO 'start of the keepalived check'"), []);
+    for lines in
+        ["log_and_run 'systemctl stop keepalived'", "log_and_run 'DIR/halt now'", "on_error stop keepalived"]
+    {
+        assert_reported("", lines, "controls keepalived");
+    }
+}
+
+#[test]
+fn a_script_is_read_after_a_test() {
+    assert_reported("", "[[ -n $x && -x DIR/halt ]] && DIR/halt", "controls keepalived");
+}
+
+#[test]
+fn a_missing_file_that_the_script_tests_for_is_a_difference_without_an_action() {
+    let notes = notes("", "[ -f /no/settings ] && . /no/settings");
+    assert_eq!(Vec::from_iter(notes.iter().map(|note| note.kind)), [Kind::Minor], "{notes:?}");
+}
+
+#[test]
+fn a_missing_script_is_named_once() {
+    let said = report(&notes("", "/no/role.sh down\n/no/role.sh up"));
+    assert_eq!(said.matches("/no/role.sh").count(), 1, "{said}");
+}
+
+#[test]
 fn missing_installed_software_is_a_difference_without_an_action() {
-    let notes = notes("", "/usr/bin/no-such-cli ping\n${NO_HOME}/bin/sqlplus -L");
+    let notes =
+        notes("", "/usr/bin/no-such-cli ping\n${NO_HOME}/bin/sqlplus -L\n/home/no/bin/redis-cli ping");
     assert_eq!(Vec::from_iter(notes.iter().map(|note| note.kind)), [Kind::Minor], "{notes:?}");
 }

@@ -3,7 +3,7 @@
 //! Reading order: `source` (files → lines, with definitions and conditions), `repeats`, `escapes`, `spaces`, `keywords` (what there is, and what
 //! to do instead), `blocks` (lines → blocks), [`host`] (blocks → what one host does), `protocol`, `election`, `addresses`, `trackers` (what can be
 //! tracked), `tracking` (what an instance tracks), `notify`, `scripts`, `values`. Once the nodes are known: `real_servers`,
-//! `mail`, `script_notes`, `script_reader` with `script_calls` and `script_variables`, and `remainder` (what keepalived goes on doing).
+//! `mail`, `script_notes`, `script_reader` with `script_calls`, `script_paths` and `script_variables`, and `remainder` (what keepalived goes on doing).
 
 pub(super) mod addresses;
 mod blocks;
@@ -20,6 +20,7 @@ pub(super) mod remainder;
 mod repeats;
 mod script_calls;
 pub(super) mod script_notes;
+mod script_paths;
 mod script_reader;
 mod script_variables;
 mod scripts;

@@ -81,6 +81,13 @@ impl Command {
         if take(&mut self.awaits_value) {
             return Role::Argument;
         }
+        // The word that ends a here-document is no script.
+        if let Some(end) = word.strip_prefix("<<")
+            && !end.starts_with('<')
+        {
+            self.awaits_value = end.is_empty() || end == "-";
+            return Role::Other;
+        }
         if let Some(option) = word.strip_prefix('-') {
             self.option(option);
             return Role::Argument;

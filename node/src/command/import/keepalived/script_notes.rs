@@ -21,7 +21,8 @@ const NAMED_MAX: usize = 10;
 /// Files that one note is about, with the lines that lead to them.
 #[derive(Default)]
 struct Files {
-    names: BTreeSet<String>,
+    /// Each file's name, with the first place in a script that calls it.
+    callers: BTreeMap<String, Option<String>>,
     places: BTreeSet<Place>,
 }
 
@@ -30,6 +31,7 @@ struct Files {
 struct Unread {
     by_cause: BTreeMap<String, Files>,
     tools: Files,
+    optional: Files,
 }
 
 /// Reads each script as this machine has it. Returns those that need keepalived.
@@ -81,19 +83,22 @@ pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Nee
 
 impl Unread {
     fn add(&mut self, place: Place, found: &Findings) {
-        for (name, cause) in &found.unread {
-            self.by_cause.entry(cause.clone()).or_default().add(name, place);
+        for (name, file) in &found.unread {
+            self.by_cause.entry(file.cause.clone()).or_default().add(name, file.caller.clone(), place);
         }
         for name in &found.absent_tools {
-            self.tools.add(name, place);
+            self.tools.add(name, None, place);
+        }
+        for name in &found.absent_optional {
+            self.optional.add(name, None, place);
         }
     }
 
     fn report(&self, notes: &mut Notes) {
         for (cause, files) in &self.by_cause {
             let what = format!(
-                "{} cannot be read: {cause}. Make sure that no such script stops keepalived, or import on a host that has \
-                 the scripts",
+                "{} cannot be read: {cause}. Make sure that no such script stops keepalived, or import as root on a host \
+                 that has the scripts",
                 files.named()
             );
             for place in &files.places {
@@ -108,18 +113,30 @@ impl Unread {
         for place in &self.tools.places {
             notes.add(Kind::Minor, *place, &what);
         }
+
+        let what = format!(
+            "this machine lacks {}, which a script tests for before it runs it. The import assumes that the other hosts lack it too",
+            self.optional.named()
+        );
+        for place in &self.optional.places {
+            notes.add(Kind::Minor, *place, &what);
+        }
     }
 }
 
 impl Files {
-    fn add(&mut self, name: &str, place: Place) {
-        self.names.insert(name.to_owned());
+    fn add(&mut self, name: &str, caller: Option<String>, place: Place) {
+        self.callers.entry(name.to_owned()).or_insert(caller);
         self.places.insert(place);
     }
 
     fn named(&self) -> String {
-        let named = joined(self.names.iter().take(NAMED_MAX), ", ");
-        match self.names.len().saturating_sub(NAMED_MAX) {
+        let names = self.callers.iter().map(|(name, caller)| match caller {
+            Some(caller) => format!("{name} (called in {caller})"),
+            None => name.clone(),
+        });
+        let named = joined(names.take(NAMED_MAX), ", ");
+        match self.callers.len().saturating_sub(NAMED_MAX) {
             0 => named,
             more => format!("{named} and {more} more"),
         }

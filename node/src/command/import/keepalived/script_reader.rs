@@ -14,6 +14,10 @@ use standin_core::time::Duration;
 
 use super::super::probe::Effects;
 use super::script_calls::{PRINTERS, Role, assignment, base_name, is_in, is_name, roles, runs_commands};
+use super::script_paths::{
+    has_script_suffix, is_no_file, is_own_program, is_shell_setup, is_system_file, is_tool_path,
+    may_be_operators_program,
+};
 use super::script_variables::{OUTPUT, Variables};
 use super::scripts::{find_program, is_executable};
 use super::values::seconds;
@@ -32,10 +36,10 @@ const MANAGERS: &str = "systemctl service rc-service invoke-rc.d initctl supervi
                         docker podman killall pkill killproc pidof pgrep";
 const QUERIES: &str = "ps pgrep pidof pidofproc grep egrep awk systemctl service status";
 const VERBS: &str = "kill killall pkill killproc stop start restart reload disable mask down freeze";
+/// Parts of the names that scripts give to functions which print a message.
+const MESSAGES: &str = "log writelog logging msg message info warn warning error debug alert";
 /// A word with one of these is a command of its own.
 const SEPARATORS: [char; 5] = [' ', ';', '|', '&', '('];
-/// The distribution's programs call much that is optional or computed, which is not worth a note.
-const SYSTEM: [&str; 7] = ["/bin", "/sbin", "/usr/bin", "/usr/sbin", "/lib/lsb", "/etc/init.d", "/etc/rc.d"];
 
 /// What was found. Places are phrases for a note.
 #[derive(Debug, Default)]
@@ -44,14 +48,16 @@ pub(super) struct Findings {
     pub(super) controls: Option<String>,
     /// The first place that otherwise names its process or its files.
     pub(super) mentions: Option<String>,
-    /// Each file that could not be read, with the cause.
-    pub(super) unread: BTreeMap<String, String>,
+    /// The files that could not be read, by name.
+    pub(super) unread: BTreeMap<String, UnreadFile>,
     /// The first place that stops something whose name is known only at run time.
     pub(super) stops_unknown: Option<String>,
     /// The first place that runs a command which is known only at run time.
     pub(super) runs_unknown: Option<String>,
     /// Programs that a script calls, which this machine lacks, and whose paths are those of installed software.
     pub(super) absent_tools: BTreeSet<String>,
+    /// Files that this machine lacks, and that a script tests for before it runs them.
+    pub(super) absent_optional: BTreeSet<String>,
     /// The first place that signals `$PPID`.
     pub(super) signals_parent: Option<String>,
     pub(super) effects: Effects,
@@ -60,6 +66,13 @@ pub(super) struct Findings {
     pub(super) names_virtual_mac: Option<String>,
     /// The longest `sleep`.
     pub(super) sleep: Option<(Duration, String)>,
+}
+
+#[derive(Debug)]
+pub(super) struct UnreadFile {
+    pub(super) cause: String,
+    /// The first place that calls it, unless `keepalived.conf` does.
+    pub(super) caller: Option<String>,
 }
 
 /// Reads a command of `keepalived.conf`.
@@ -74,35 +87,6 @@ pub(super) fn read(command: &str) -> Findings {
     reader.found
 }
 
-fn has_script_suffix(word: &str) -> bool {
-    word.rsplit_once('.').is_some_and(|(_, end)| is_in("sh bash py pl rb", end))
-}
-
-/// Whether a word names an executable file that is not the distribution's.
-fn is_own_program(word: &str) -> bool {
-    find_program(word).is_some_and(|path| is_executable(&path) && !is_system_file(&path))
-}
-
-fn is_system_file(path: &Path) -> bool {
-    SYSTEM.iter().any(|directory| path.starts_with(directory)) && path.extension().is_none()
-}
-
-/// Whether a path is like those of installed software, such as `/opt/mysql/bin/mysqladmin`, and unlike an operator's script.
-fn is_tool_path(word: &str) -> bool {
-    let directory = word.rsplit_once('/').map_or("", |(directory, _)| directory);
-    let is_operators = ["/usr/local/bin", "/usr/local/sbin", "/opt/bin", "/root", "/home", "~", "$HOME", "."]
-        .iter()
-        .any(|start| directory.starts_with(start));
-    is_in("bin sbin init.d", base_name(directory)) && !is_operators && !has_script_suffix(word)
-}
-
-/// Whether a path is like that of an operator's program, such as `/usr/local/sbin/demote`, and unlike one of data.
-fn is_operators_program_path(word: &str) -> bool {
-    let is_in_bin =
-        word.rsplit_once('/').is_some_and(|(directory, _)| is_in("bin sbin", base_name(directory)));
-    is_in_bin && !is_tool_path(word) && !word.contains([':', '=']) && !Path::new(word).is_dir()
-}
-
 #[derive(Default)]
 struct Reader {
     found: Findings,
@@ -112,6 +96,8 @@ struct Reader {
     /// The variables that are run as commands, each with its first place.
     programs: BTreeMap<String, String>,
     files: BTreeSet<PathBuf>,
+    /// The paths that a script has tested so far, as with `[ -f PATH ]`.
+    tested: BTreeSet<String>,
     bytes: u64,
     has_own_script: bool,
     /// The script that the configuration names, while it is being read.
@@ -172,7 +158,8 @@ impl Reader {
     fn line(&mut self, text: &str, mut at: At<'_>) {
         at.depth += 1;
         if at.depth > DEPTH_MAX {
-            self.found.unread.insert(self.place(at), "it is nested too deeply".to_owned());
+            let unread = UnreadFile { cause: "it is nested too deeply".to_owned(), caller: None };
+            self.found.unread.insert(self.place(at), unread);
             return;
         }
         let (commands, substitutions) = split(text);
@@ -186,6 +173,7 @@ impl Reader {
     }
 
     fn command(&mut self, written: &[String], at: At<'_>) {
+        let continues_test = at.has_expression && continues_test(written);
         let written = self.assignments(written, at);
         let expanded: Vec<String> = written.iter().map(|word| self.variables.expanded(word)).collect();
         let mut words: Vec<&str> = expanded.iter().flat_map(|word| word.split_whitespace()).collect();
@@ -225,7 +213,9 @@ impl Reader {
         }
         // Elsewhere the bare name is part of a message.
         let is_meant = |word: &str| has_verb || at.has_query || word.contains(['/', '.', '$']);
-        if words.iter().any(|word| names_keepalived(word, has_verb) && is_meant(word)) {
+        if !is_message(&expanded)
+            && words.iter().any(|word| names_keepalived(word, has_verb) && is_meant(word))
+        {
             let place = self.place(at);
             let found =
                 if has_verb && !only_asks { &mut self.found.controls } else { &mut self.found.mentions };
@@ -241,7 +231,13 @@ impl Reader {
                 self.note_passed(&expanded);
             }
         }
-        self.calls(written, at);
+
+        if continues_test || is_in("[ [[ test", program) {
+            self.tested.extend(words.iter().filter(|word| word.contains('/')).map(|&path| path.to_owned()));
+        }
+        if !continues_test {
+            self.calls(written, at);
+        }
     }
 
     /// Reads what a command assigns. Returns its words from the program on.
@@ -372,7 +368,7 @@ impl Reader {
         let word =
             word.strip_prefix('-').and_then(|option| option.split_once('=')).map_or(word, |(_, value)| value);
         let first = word.split(SEPARATORS).next().unwrap_or(word);
-        let is_script = (has_script_suffix(first) || is_operators_program_path(first))
+        let is_script = (has_script_suffix(first) || may_be_operators_program(first, at.file))
             && first.contains('/')
             && !first.contains([':', '=']);
 
@@ -385,6 +381,10 @@ impl Reader {
 
     /// Reads the file that a word names, if that is a script.
     fn follow(&mut self, word: &str, role: Role, at: At<'_>) {
+        if is_no_file(word) {
+            return;
+        }
+
         let is_interpreted = role == Role::Script;
         let is_script = has_script_suffix(word);
         // A computed directory is nearly always the script's own.
@@ -398,7 +398,7 @@ impl Reader {
         };
         let is_called = is_interpreted
             || is_script
-            || (role == Role::Argument && is_operators_program_path(word))
+            || (role == Role::Argument && may_be_operators_program(word, at.file))
             || (role == Role::Program && at.is_shell && !word.contains(['=', ':', '<']));
 
         // `service` has a loop over all init scripts.
@@ -411,19 +411,23 @@ impl Reader {
             let Err(error) = self.file(&path, at) else { continue };
             let is_unreadable_program =
                 error.kind() == io::ErrorKind::PermissionDenied && is_own_program(word);
+            let is_harmless = at.is_quiet() || is_shell_setup(&path);
             // keepalived's own files have been reported as such.
-            if !(is_called || is_unreadable_program) || at.is_quiet() || names_keepalived(word, false) {
+            if !(is_called || is_unreadable_program) || is_harmless || names_keepalived(word, false) {
                 continue;
             }
 
             let is_absent = error.kind() == io::ErrorKind::NotFound;
+            let is_computed = word.contains('$') || word.starts_with('~');
+            let name = shown(Path::new(word));
             if is_absent && at.file.is_some() && !is_interpreted && is_tool_path(word) {
-                self.found.absent_tools.insert(shown(Path::new(word)));
+                self.found.absent_tools.insert(name);
+            } else if is_absent && word.starts_with('/') && !is_computed && self.tested.contains(word) {
+                self.found.absent_optional.insert(name);
             } else {
-                let caller = at.file.map_or(String::new(), |_| format!(" (called in {})", self.place(at)));
-                let why =
-                    if word.contains('$') { "its name is computed".to_owned() } else { error.to_string() };
-                self.found.unread.insert(shown(Path::new(word)) + &caller, why);
+                let cause = if is_computed { "its name is computed".to_owned() } else { error.to_string() };
+                let caller = at.file.is_some().then(|| self.place(at));
+                self.found.unread.entry(name).or_insert(UnreadFile { cause, caller });
             }
         }
     }
@@ -503,6 +507,22 @@ impl Reader {
             Some(file) => format!("line {} of {} (used by {})", at.line, shown(file), shown(&self.outermost)),
         }
     }
+}
+
+/// Whether these words follow `&&` or `||` within `[[ … ]]`.
+fn continues_test(words: &[String]) -> bool {
+    let first = words.iter().find(|word| *word != "!");
+    first.is_some_and(|word| word.starts_with('-')) || words.last().is_some_and(|word| word == "]]")
+}
+
+/// Whether a command gives a sentence to a function such as `write_log`, and nothing that could be run.
+fn is_message(words: &[String]) -> bool {
+    let [program, .., text] = words else { return false };
+    let is_logger = program.to_lowercase().split('_').any(|part| is_in(MESSAGES, part));
+
+    let mut parts = words.iter().flat_map(|word| word.split_whitespace());
+    let has_command = parts.any(|part| part.contains(['/', '$']) || part == "kill" || is_in(MANAGERS, part));
+    is_logger && text.contains(' ') && !has_command
 }
 
 /// Whether a line of Python or Perl has more than constant strings, from its first string on.
