@@ -12,6 +12,7 @@ use serde_json::json;
 use super::failure::{Failure, Outcome, WELL};
 use super::table;
 use crate::os::atomic_file::{self, Durability};
+use crate::os::instance;
 use crate::runtime::jobs::files::read_now;
 
 /// Writes the files, and to standard error what remains to do.
@@ -60,9 +61,25 @@ pub(crate) fn import(
     notes.retain(|note| note.kind != Kind::Needless);
     let mut text = if written.len() > 1 { format!("Wrote {}.\n", written.join(", ")) } else { String::new() };
     text += &import::report(&notes);
+    text += &key_advice(keepalived_hosts);
     text.extend(keepalived_hosts.map(|hosts| verdict(&notes, to_do, hosts)));
     table::indented_aside(&text);
     Ok(WELL)
+}
+
+/// How to get the key that the new file names.
+fn key_advice(keepalived_hosts: Option<usize>) -> String {
+    // Without `--no-start`, the daemons would start while keepalived still serves the addresses.
+    let with_apply = match keepalived_hosts {
+        Some(_) => format!(", or let {} do both", instance::command("apply --no-start")),
+        None => String::new(),
+    };
+
+    format!(
+        "The daemon needs a key before it starts. Run {} on one host and copy {} to the others{with_apply}.\n",
+        instance::command("key"),
+        instance::key_file().display(),
+    )
 }
 
 fn verdict(notes: &[Note], to_do: usize, hosts: usize) -> String {

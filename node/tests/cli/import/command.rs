@@ -7,6 +7,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
+use super::ALL_CLEAR;
+
 /// A file for each priority: `top`, and an instance with the lines `own`.
 fn hosts(top: &str, own: &str, priorities: &[u8]) -> TempDir {
     let directory = tempfile::tempdir().unwrap();
@@ -34,11 +36,11 @@ fn import(directory: &TempDir, arguments: &str) -> [String; 2] {
 }
 
 #[test]
-fn a_usual_setup_gets_only_a_verdict() {
+fn a_usual_setup_gets_only_the_way_to_a_key_and_a_verdict() {
     let own = "track_script { s weight -60 }\nauthentication { auth_pass x }\nnotify /bin/true";
     let directory = hosts("vrrp_script s { script /bin/true }", own, &[150, 100]);
     let [toml, said] = import(&directory, "1.conf 2.conf");
-    assert_eq!(said, "The new file behaves the same as keepalived.\n");
+    assert_eq!(said, ALL_CLEAR);
     assert!(
         toml.contains("sooner\ndown-after = 4") && toml.contains("\nkey-file = \"/etc/standin/key\""),
         "{toml}"

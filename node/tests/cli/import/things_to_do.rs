@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use super::ALL_CLEAR;
+
 /// An instance whose block is still open.
 const INSTANCE: &str =
     "vrrp_instance A {\ninterface eth0\nvirtual_router_id 1\nvirtual_ipaddress { 192.0.2.10/24 }\n";
@@ -68,7 +70,7 @@ fn typographic_quotes_are_named_once() {
 #[test]
 fn typographic_quotes_within_a_script_or_a_comment_are_text() {
     let said = import_lines("# “web”", "notify_master \"/bin/echo “up”\"");
-    assert_eq!(said, "The new file behaves the same as keepalived.\n");
+    assert_eq!(said, ALL_CLEAR);
 }
 
 #[test]
@@ -76,7 +78,7 @@ fn the_keywords_of_newer_releases_are_known() {
     let top = "global_defs {\nuse_symlink_paths\njson_version 2\nvrrp_vmac_garp_intvl 60\nset_supplementary_groups\n\
                iproute_etc_dir /etc/iproute2\nstate_file_location /run/\ndbus_no_interface_name none\n}";
     let own = "timer_expired_backup\nowner_ignore_adverts\nauth_hmac {\nkey 1 file:${_ENV KEYS}/vrrp\nactive_key 1\n}";
-    assert_eq!(import_lines(top, own), "The new file behaves the same as keepalived.\n");
+    assert_eq!(import_lines(top, own), ALL_CLEAR);
 }
 
 #[test]
@@ -122,5 +124,5 @@ fn a_file_without_an_instance_is_refused_by_name() {
 #[test]
 fn lines_may_end_with_cr_lf() {
     let text = format!("{INSTANCE}}}\n").replace('\n', "\r\n");
-    assert_eq!(import(&text, &text), "The new file behaves the same as keepalived.\n");
+    assert_eq!(import(&text, &text), ALL_CLEAR);
 }
