@@ -285,6 +285,18 @@ fn scripts_are_read_and_never_run() {
 }
 
 #[test]
+fn a_script_that_uses_a_named_virtual_mac_interface_is_reported() {
+    let script = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&script, "ip route replace default via 192.0.2.1 dev vip").unwrap();
+
+    for (interface, is_reported) in [("vip", true), ("other", false)] {
+        let own = format!("use_vmac {interface}\nnotify_master \"sh {}\"", script.path().display());
+        let (_, said) = imported("", [own.as_str(); 2]);
+        assert_eq!(said.contains("names an interface that only keepalived creates"), is_reported, "{said}");
+    }
+}
+
+#[test]
 fn the_interval_between_announcements_becomes_their_rate() {
     becomes(
         "global_defs { vrrp_garp_interval 0.05\nvrrp_gna_interval 1 }",

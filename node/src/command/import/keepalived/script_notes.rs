@@ -10,6 +10,7 @@ use super::blocks::Statement;
 use super::host::Host;
 use super::remainder::Need;
 use super::script_reader::{self, Findings};
+use super::virtual_mac::created_interfaces;
 use crate::config::words::joined;
 
 const HOOKS: [&str; 6] =
@@ -39,6 +40,7 @@ pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Nee
     let (mut read, mut needs) = (BTreeMap::new(), Vec::new());
     let mut unread = Unread::default();
     for Host { blocks, instances, .. } in hosts {
+        let created = created_interfaces(blocks);
         for block in &*blocks {
             let hooks = block.block.iter().filter(|line| HOOKS.contains(&line.keyword()));
             for line in hooks.chain(block.last("script")) {
@@ -64,7 +66,7 @@ pub(in super::super) fn review(hosts: &mut [Host], notes: &mut Notes) -> Vec<Nee
                 }
                 if !is_check || timeout.is_some() {
                     needs.extend(need(line, found));
-                    report(line, found, timeout, notes);
+                    report(line, found, timeout, &created, notes);
                     if !notes.has_missing_program(line.place) {
                         unread.add(line.place, found);
                     }
@@ -158,8 +160,14 @@ pub(super) fn need(line: &Statement, found: &Findings) -> Option<Need> {
     Some(Need { place: line.place, what, remedy })
 }
 
-/// Reports the other findings about a line's script. Only a check has a `timeout`.
-fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: &mut Notes) {
+/// Reports the other findings about a line's script. Only a check has a `timeout`. `created` are keepalived's own interfaces.
+fn report(
+    line: &Statement,
+    found: &Findings,
+    timeout: Option<Duration>,
+    created: &BTreeSet<String>,
+    notes: &mut Notes,
+) {
     if let (Some(place), None) = (&found.stops_unknown, &found.controls) {
         let what = format!(
             "{place} controls a service or process whose name is known only at run time. If that can be keepalived, write \
@@ -178,7 +186,8 @@ fn report(line: &Statement, found: &Findings, timeout: Option<Duration>, notes: 
             format!("{place} signals its parent, which is no longer keepalived: use `pkill -x keepalived`");
         notes.add(Kind::Missing, line.place, what);
     }
-    if let Some(place) = &found.names_virtual_mac {
+    let uses_created = created.iter().find_map(|name| found.devices.get(name));
+    if let Some(place) = found.names_virtual_mac.as_ref().or(uses_created) {
         let what = format!(
             "{place} names an interface that only keepalived creates: name the host's own interface there"
         );

@@ -64,6 +64,8 @@ pub(super) struct Findings {
     pub(super) names_conntrackd: bool,
     /// The first place that names an interface as `use_vmac` does by default.
     pub(super) names_virtual_mac: Option<String>,
+    /// Each word that follows `dev` in a script, with its first place.
+    pub(super) devices: BTreeMap<String, String>,
     /// The longest `sleep`.
     pub(super) sleep: Option<(Duration, String)>,
 }
@@ -205,11 +207,8 @@ impl Reader {
         }
         self.found.names_conntrackd |= words.iter().any(|word| word.contains("conntrackd"));
         // The lines of `keepalived.conf` itself have a note of their own.
-        let is_virtual_mac =
-            |name: &str| name.strip_prefix("vrrp.").is_some_and(|id| id.parse::<u8>().is_ok());
-        if at.file.is_some() && words.iter().flat_map(|word| word.split(['/', '='])).any(is_virtual_mac) {
-            let place = self.place(at);
-            self.found.names_virtual_mac.get_or_insert(place);
+        if at.file.is_some() {
+            self.note_interfaces(&words, at);
         }
         // Elsewhere the bare name is part of a message.
         let is_meant = |word: &str| has_verb || at.has_query || word.contains(['/', '.', '$']);
@@ -268,6 +267,23 @@ impl Reader {
             _ => {}
         }
         written
+    }
+
+    /// Remembers the interfaces of a command that keepalived may have created.
+    fn note_interfaces(&mut self, words: &[&str], at: At<'_>) {
+        let is_virtual_mac =
+            |name: &str| name.strip_prefix("vrrp.").is_some_and(|id| id.parse::<u8>().is_ok());
+        if words.iter().flat_map(|word| word.split(['/', '='])).any(is_virtual_mac) {
+            let place = self.place(at);
+            self.found.names_virtual_mac.get_or_insert(place);
+        }
+
+        for &[keyword, name] in words.array_windows() {
+            if keyword == "dev" {
+                let place = self.place(at);
+                self.found.devices.entry(name.to_owned()).or_insert(place);
+            }
+        }
     }
 
     /// Remembers a command whose target may turn out to be keepalived.

@@ -9,7 +9,7 @@ pub(super) const KEYWORDS: [&str; 2] = ["use_vmac", "use_ipvlan"];
 
 /// Reports each such line, because its route, address or command would fail after the switch-over.
 pub(super) fn report_uses(blocks: &[Statement], notes: &mut Notes) {
-    let names: BTreeSet<String> = blocks.iter().filter_map(created_interface).collect();
+    let names = created_interfaces(blocks);
     let mut lines: Vec<&Statement> = blocks.iter().flat_map(|block| &block.block).collect();
     while let Some(line) = lines.pop() {
         // These have the names of instances and checks.
@@ -26,6 +26,11 @@ pub(super) fn report_uses(blocks: &[Statement], notes: &mut Notes) {
             notes.add(Kind::Different, line.place, what);
         }
     }
+}
+
+/// The names of the interfaces that keepalived creates for a host's instances.
+pub(super) fn created_interfaces(blocks: &[Statement]) -> BTreeSet<String> {
+    blocks.iter().filter_map(created_interface).collect()
 }
 
 fn created_interface(instance: &Statement) -> Option<String> {
