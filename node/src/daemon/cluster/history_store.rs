@@ -158,7 +158,7 @@ impl HistoryView {
         Arc::clone(&lock(&self.0))
     }
 
-    fn of(history: SharedHistory) -> Self {
+    pub(super) fn of(history: SharedHistory) -> Self {
         Self(Arc::new(Mutex::new(Arc::new(history))))
     }
 

@@ -170,3 +170,75 @@ impl Site for Pages {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, Write as _};
+    use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
+    use std::thread;
+
+    use standin_cluster::SharedHistory;
+    use standin_testbed::comes_true;
+
+    use super::super::tests::{snapshot, three_nodes};
+    use super::*;
+    use crate::runtime::http::Server;
+
+    /// Each test has its own loopback address, so that no other can take its port.
+    fn start(host: u8) -> Server<Pages> {
+        let (driver, mut requests) = mpsc::channel::<oneshot::Sender<Snapshot>>(1);
+        thread::spawn(move || {
+            while let Some(reply) = requests.blocking_recv() {
+                let _ = reply.send(Snapshot { taken: steady_now(), ..snapshot(three_nodes()) });
+            }
+        });
+
+        let loopback = Ipv4Addr::new(127, 0, 81, host);
+        let address: SocketAddr = TcpListener::bind((loopback, 0)).unwrap().local_addr().unwrap();
+        let server = Server::new(Pages::new(driver, HistoryView::of(SharedHistory::new(loopback.into()))));
+        server.listen(Some(address));
+        assert!(comes_true(Duration::from_mins(1), || TcpStream::connect(address).is_ok()));
+        server
+    }
+
+    /// Asks again after a 503, which a starved thread can cause.
+    #[track_caller]
+    fn assert_answers(server: &Server<Pages>, path: &str, status: u16, text: &str) {
+        let mut answer = String::new();
+        let has_status = comes_true(Duration::from_mins(1), || {
+            let mut stream = TcpStream::connect(server.address().unwrap()).unwrap();
+            stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
+            answer = io::read_to_string(stream).unwrap();
+            !answer.starts_with("HTTP/1.1 503 ")
+        });
+
+        assert!(has_status, "{answer}");
+        assert!(answer.starts_with(&format!("HTTP/1.1 {status} ")), "{answer}");
+        assert!(answer.contains(text), "{answer}");
+    }
+
+    #[test]
+    fn a_query_beyond_the_limit_gets_414() {
+        let server = start(1);
+        let longest = format!("/page.json?{:x<QUERY_BYTES_MAX$}", "search=");
+
+        assert_answers(&server, &longest, 200, "\"found\"");
+        assert_answers(&server, &format!("{longest}x"), 414, "the query exceeds 4096 bytes");
+    }
+
+    #[test]
+    fn only_searches_and_histories_get_429_while_their_memory_is_in_use() {
+        let server = start(2);
+        let in_use = server.site.memory.try_acquire_many(answers::BYTES_MAX.try_into().unwrap()).unwrap();
+
+        for path in ["/page.json?search=web1", "/page.json?address=192.0.2.10"] {
+            assert_answers(&server, path, 429, "busy with other searches");
+        }
+        for path in ["/page.json", "/status.json"] {
+            assert_answers(&server, path, 200, "\"verdict\"");
+        }
+
+        drop(in_use);
+        assert_answers(&server, "/page.json?search=web1", 200, "\"found\"");
+    }
+}

@@ -169,7 +169,7 @@ pub(super) fn odd_text(seed: u64) -> String {
     (0..rng.below(7)).map(|_| PIECES[rng.below(PIECES.len() as u64) as usize]).collect()
 }
 
-fn snapshot(status: Status) -> Snapshot {
+pub(super) fn snapshot(status: Status) -> Snapshot {
     Snapshot {
         status,
         seen: Seen::For(Duration::from_secs(1_000)),
@@ -505,7 +505,7 @@ async fn the_account_is_derived_again_only_after_a_change() {
     assert_eq!(second.account.events().len(), first.account.events().len() + 1);
 }
 
-fn three_nodes() -> Status {
+pub(super) fn three_nodes() -> Status {
     let mut status = Status::default();
     (status.majority, status.config_file) = (Some(true), Some("/etc/SECRET.toml".into()));
     status.nodes.extend((0..3).map(|number| NodeStatus::new(number, host(number))));
