@@ -1,15 +1,17 @@
-//! One address among 200, beyond the first 50 rows: its downtime is the one that a client has seen, and its whole
+//! One address among 200, beyond the first 50 rows: its downtime is a tight upper bound of the true one, and its whole
 //! history can be read by mouse, touch and keyboard.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::ops::Range;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use standin_testbed::{Client, Outage, Testbed, assert_in_time, comes_true};
+use serde_json::Value;
+use standin_testbed::{Client, Testbed, assert_in_time, comes_true};
 
 use super::large_cluster::{
-    self, GROUPS, addresses_of, assert_fits, check_name, fail_check, holder_of, node_name, page_of,
-    repair_check, search, wait_for_answer, wait_until_served,
+    self, CHECK_INTERVAL, GROUPS, addresses_of, assert_fits, check_name, fail_check, holder_of, node_name,
+    page_of, repair_check, search, wait_for_answer, wait_until_served,
 };
 use super::{get_json, on_client};
 use crate::browser::{Browser, Key, Screen};
@@ -22,29 +24,42 @@ const OUTAGE: Duration = Duration::from_secs(12);
 const FAILOVERS: usize = 3;
 /// The history joins equal moves that are at most two seconds apart.
 const MOVES_APART: Duration = Duration::from_millis(2_100);
+const CLIENT_INTERVAL: Duration = Duration::from_millis(5);
+/// How far the daemon's times may be from the test's: a downtime below this is shown as "< 0.1 s".
+const RESOLUTION: Duration = Duration::from_millis(100);
+
+/// A time in which the address had no working service. The client cannot tell its beginning, since the test's
+/// responders do not fail with the check.
+struct Failure {
+    /// The holder's check began to fail at some time in this range.
+    began: Range<Instant>,
+    /// The client's first answer from a healthy node.
+    ended: Instant,
+}
 
 #[test]
 #[ignore = "slow: 60 moves, an outage and three failovers"]
 fn slow_an_address_beyond_the_first_rows_has_its_true_downtime_and_its_whole_history() {
     let Some(bed) = &large_cluster::start("page-address", NODES) else { return };
     wait_out_start_up(bed, &ALL);
-    let client = &Client::asking(bed, &[ADDRESS]).unwrap();
+    let client = &Client::precise(bed, &[ADDRESS], CLIENT_INTERVAL).unwrap();
     served_by_any(client, &ALL, LIMIT);
 
     on_client(&bed.space("client"), || {
-        let begin = Instant::now();
         move_groups_one_by_one(bed);
-        fail_everywhere(bed, client);
-        let route = fail_over_repeatedly(bed, client);
-        wait_until_served();
-        let silences = client.silences(ADDRESS, begin, Instant::now(), Duration::from_millis(100));
-        let measured: Duration = silences.iter().map(Outage::length).sum();
+        let mut failures = vec![fail_everywhere(bed, client)];
+        let mut route = vec![answering_node(client)];
+        for _ in 0..FAILOVERS {
+            failures.push(fail_over(bed, client));
+            route.push(answering_node(client));
+        }
+        let total = each_failure_has_a_tight_upper_bound(&failures);
 
         let browser = &mut Browser::open(&page_of(0), Screen::LAPTOP);
         wait_for_answer(browser);
-        its_row_is_on_the_second_page(browser, measured);
-        the_search_filters_the_moves(browser, measured);
-        let history = the_mouse_opens_its_history(browser, &route, measured);
+        its_row_is_on_the_second_page(browser, total);
+        the_search_filters_the_moves(browser, total);
+        let history = the_mouse_opens_its_history(browser, &route, total);
         the_link_opens_it_on_another_node(browser, &history);
         the_keyboard_opens_it(browser, &history);
         a_finger_opens_it(browser, &history);
@@ -60,37 +75,50 @@ fn move_groups_one_by_one(bed: &Testbed) {
         shell(bed, 0, &format!("{STANDIN} move {address} {}", (holder + 1) % NODES));
         next_move_from[holder] = Instant::now() + MOVES_APART;
     }
+    wait_until_served();
 }
 
-fn fail_everywhere(bed: &Testbed, client: &Client) {
-    for node in ALL {
+fn fail_everywhere(bed: &Testbed, client: &Client) -> Failure {
+    // The holder comes last, so that the address cannot move to a node whose service still works.
+    let holder = answering_node(client);
+    for node in ALL.into_iter().filter(|node| *node != holder) {
         fail_check(bed, node);
     }
+    let began = fail_holder(bed, holder);
     wait(LIMIT, || client.answers(ADDRESS).is_none(), || "the address is still served".into());
     sleep(OUTAGE);
 
+    let silent = Instant::now();
     for node in ALL {
         repair_check(bed, node);
     }
     wait_until_healthy(bed, &ALL);
     wait_until_served();
+    Failure { began, ended: first_answer_after(client, silent) }
 }
 
-/// Returns the nodes that have held the address, in that order.
-fn fail_over_repeatedly(bed: &Testbed, client: &Client) -> Vec<usize> {
-    let mut route = vec![answering_node(client)];
-    for failover in 0..FAILOVERS {
-        let holder = route[failover];
-        fail_check(bed, holder);
-        let others: Vec<usize> = ALL.into_iter().filter(|node| *node != holder).collect();
-        served_by_any(client, &others, LIMIT);
+fn fail_over(bed: &Testbed, client: &Client) -> Failure {
+    let holder = answering_node(client);
+    let began = fail_holder(bed, holder);
+    let others: Vec<usize> = ALL.into_iter().filter(|node| *node != holder).collect();
+    served_by_any(client, &others, LIMIT);
+    let ended = first_answer_after(client, client.last_answer_of(holder).unwrap());
 
-        repair_check(bed, holder);
-        wait_until_healthy(bed, &ALL);
-        wait_until_served();
-        route.push(answering_node(client));
-    }
-    route
+    repair_check(bed, holder);
+    wait_until_healthy(bed, &ALL);
+    wait_until_served();
+    Failure { began, ended }
+}
+
+fn fail_holder(bed: &Testbed, holder: usize) -> Range<Instant> {
+    let before = Instant::now();
+    fail_check(bed, holder);
+    before..Instant::now()
+}
+
+fn first_answer_after(client: &Client, time: Instant) -> Instant {
+    answering_node(client);
+    client.silences(ADDRESS, time, Instant::now(), Duration::ZERO)[0].to
 }
 
 fn answering_node(client: &Client) -> usize {
@@ -103,41 +131,60 @@ fn answering_node(client: &Client) -> usize {
     node.unwrap()
 }
 
-/// Compares a figure such as "≤ 14.2 s" with the client's.
-#[track_caller]
-fn assert_is_true(figure: &str, measured: Duration) {
-    println!("the page says {figure:?}, and the client has measured {measured:.1?}");
-    let (seconds, _) = figure.trim_start_matches(['≤', '≥', ' ']).split_once(" s").expect("it is in seconds");
-    let shown: f64 = seconds.parse().unwrap();
-    let measured = measured.as_secs_f64();
+/// A downtime counts from the start of the check's last successful run, which is less than one interval before the
+/// failure. Returns the sum of all the address's downtimes.
+fn each_failure_has_a_tight_upper_bound(failures: &[Failure]) -> Duration {
+    let page = get_json(0, &format!("/page.json?address={ADDRESS}"));
+    let events = page["moves"].as_array().unwrap();
+    assert_eq!(events.len(), failures.len() + 2, "besides them, it was placed and moved once: {events:#?}");
 
-    if !figure.starts_with('≥') {
-        assert!(shown >= OUTAGE.as_secs_f64(), "{figure} is less than the outage");
+    for (event, failure) in events.iter().zip(failures.iter().rev()) {
+        let shown = downtime_of(event);
+        let shortest = failure.ended.duration_since(failure.began.end);
+        let longest = failure.ended.duration_since(failure.began.start);
+        let end = Duration::from_millis(event["time"].as_u64().unwrap()) + shown;
+        let answered = (SystemTime::now() - failure.ended.elapsed()).duration_since(UNIX_EPOCH).unwrap();
+        let lag_ms = (answered.as_secs_f64() - end.as_secs_f64()) * 1e3;
+        println!(
+            "at most {shown:.3?} for {shortest:.3?} to {longest:.3?}; answered {lag_ms:.0} ms after its end"
+        );
+
+        assert_eq!(event["downtime"]["kind"], "at_most", "{event}");
+        assert_in_time!(shown + CLIENT_INTERVAL >= shortest, "{shown:?} for at least {shortest:?}");
+        assert_in_time!(shown <= longest + CHECK_INTERVAL + RESOLUTION, "{shown:?} for at most {longest:?}");
     }
-    // The client needs a moment to notice a new holder. The page counts from the last success of a check, and the
-    // client is answered until the check is down: up to two seconds in each of four events.
-    assert_in_time!(shown > measured - 2.0, "{figure} for {measured} s");
-    assert_in_time!(shown < measured + 8.0, "{figure} for {measured} s");
+    events.iter().map(downtime_of).sum()
+}
+
+fn downtime_of(event: &Value) -> Duration {
+    Duration::from_micros(event["downtime"]["micros"].as_u64().unwrap_or_default())
+}
+
+/// An upper bound is rounded up, to a tenth of a second.
+#[track_caller]
+fn assert_shows_total(figure: &str, total: Duration) {
+    let tenths = total.as_micros().div_ceil(100_000);
+    assert_eq!(figure, format!("≤ {}.{} s", tenths / 10, tenths % 10), "the events add up to {total:?}");
 }
 
 fn row_of_address(table: &str) -> String {
     format!("{table} tr:has(a[href='#address={ADDRESS}'])")
 }
 
-fn its_row_is_on_the_second_page(browser: &mut Browser, measured: Duration) {
+fn its_row_is_on_the_second_page(browser: &mut Browser, total: Duration) {
     assert_fits(browser, "address-overview");
     assert_eq!(browser.texts("#addresses tbody tr").len(), 50);
     assert_eq!(browser.texts(&row_of_address("#addresses")), [""; 0]);
 
     browser.click("#next-rows");
     browser.find(&row_of_address("#addresses"));
-    assert_is_true(&browser.text(&format!("{} .downtime", row_of_address("#addresses"))), measured);
+    assert_shows_total(&browser.text(&format!("{} .downtime", row_of_address("#addresses"))), total);
 }
 
-fn the_search_filters_the_moves(browser: &mut Browser, measured: Duration) {
+fn the_search_filters_the_moves(browser: &mut Browser, total: Duration) {
     search(browser, &ADDRESS.to_string());
     assert_fits(browser, "address-search");
-    assert_is_true(&browser.text("#addresses .downtime"), measured);
+    assert_shows_total(&browser.text("#addresses .downtime"), total);
 
     let moves = browser.texts("#moves tbody tr");
     assert!(moves.len() >= FAILOVERS + 2, "{moves:?}");
@@ -160,12 +207,12 @@ fn read_history(browser: &mut Browser) -> Vec<String> {
     browser.texts("#history tbody tr").iter().map(words).collect()
 }
 
-fn the_mouse_opens_its_history(browser: &mut Browser, route: &[usize], measured: Duration) -> Vec<String> {
+fn the_mouse_opens_its_history(browser: &mut Browser, route: &[usize], total: Duration) -> Vec<String> {
     let search_link = browser.url();
     browser.click("#addresses a.address");
     let history = read_history(browser);
     assert_fits(browser, "address-history");
-    assert_is_true(&browser.text("#chosen-row .downtime"), measured);
+    assert_shows_total(&browser.text("#chosen-row .downtime"), total);
 
     for (event, hosts) in history.iter().zip(route.windows(2).rev()) {
         assert!(event.contains(&format!("{} → {}", node_name(hosts[0]), node_name(hosts[1]))), "{event}");

@@ -1,6 +1,7 @@
 //! A cluster that strains the page: 200 addresses in 80 groups, IPv6, and names of the greatest length.
 
 use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use serde_json::Value;
 use standin_testbed::{Network, Testbed, assert_in_time};
@@ -11,6 +12,7 @@ use crate::common::bed::{status, wait};
 use crate::{ALL, LIMIT, LONG_LEASES, NODES, hosts, shell, standin, write};
 
 pub(super) const GROUPS: usize = 80;
+pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Starts the first three of so many nodes, and waits until they serve every address.
 pub(super) fn start(name: &str, nodes: usize) -> Option<Testbed> {
@@ -56,7 +58,9 @@ fn configuration(nodes: usize) -> String {
         }
     }
     file += "[placement]\nreturn-home = false\n";
-    file + &format!("[[check]]\nname = '{check}'\ncommand = 'test ! -e /run/sick'\nevery = '300ms'\n")
+    file + &format!(
+        "[[check]]\nname = '{check}'\ncommand = 'test ! -e /run/sick'\nevery = '{CHECK_INTERVAL:?}'\n"
+    )
 }
 
 /// Of every eight groups, the second has two short IPv6 addresses, and the fifth six long ones. The others are in
