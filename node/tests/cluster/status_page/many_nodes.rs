@@ -52,6 +52,7 @@ fn slow_the_page_of_twenty_nodes_with_long_names_fits_and_finds_what_people_type
             wait_for_answer(browser);
             the_overview_fits(browser);
             a_group_can_be_opened_and_its_history_fits(browser);
+            a_shared_link_shows_its_address_on_the_first_screen(browser);
         }
 
         browser.set_screen(Screen::LAPTOP);
@@ -107,6 +108,17 @@ fn a_group_can_be_opened_and_its_history_fits(browser: &mut Browser) {
     browser.find_text("#history", &large_cluster::check_name());
     assert_eq!(browser.text("#chosen-title"), members[5]);
     assert_fits(browser, "nodes-history");
+}
+
+fn a_shared_link_shows_its_address_on_the_first_screen(browser: &mut Browser) {
+    let link = browser.url();
+    browser.go_to(&link);
+    wait_for_answer(browser);
+    let is_in_sight = "document.getElementById('chosen-title').getBoundingClientRect().bottom < innerHeight";
+    assert_eq!(browser.evaluate(&format!("scrollY === 0 && {is_in_sight}")), true);
+
+    browser.choose("#details summary");
+    browser.find_text("#findings dd", &node_name(NODES - 1));
 }
 
 #[track_caller]

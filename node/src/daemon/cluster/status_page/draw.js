@@ -74,7 +74,7 @@ function historyNote(page) {
 }
 
 function drawHistory(page, view) {
-  update(byId("chosen-title"), [page.chosen ?? view.address]);
+  update(byId("chosen-title"), breakable(page.chosen ?? view.address));
   update(byId("found"), []);
 
   const absent = page.moves.length > 0 ? "This address is no longer configured." : "This address is not configured in this cluster.";
@@ -185,6 +185,7 @@ function nodeCard(node, page) {
 function moveRow(move, page, addressCell, belowCause = []) {
   const unobserved = move.unobserved?.map((time) => moment(time, page.now));
   const isOngoing = move.downtime?.kind === "ongoing";
+  const whose = move.downtime?.micros >= 100_000 && move.downtime_of && element("small", "", breakable(move.downtime_of));
   return element("tr", "",
     element("td", "faint", moment(move.time, page.now), note(move.is_found && "or before")),
     addressCell,
@@ -195,7 +196,7 @@ function moveRow(move, page, addressCell, belowCause = []) {
       note(move.is_local && `only in the history of ${page.source.name}`),
       belowCause),
     move.downtime
-      ? labelledCell("Downtime", isOngoing ? "downtime alarm bad" : "downtime", downtime(move.downtime), note(move.downtime.micros >= 100_000 && move.downtime_of))
+      ? labelledCell("Downtime", isOngoing ? "downtime alarm bad" : "downtime", downtime(move.downtime), whose)
       : element("td", "downtime"));
 }
 

@@ -7,6 +7,10 @@ let shownView = currentView();
 const leftOverview = { view: {}, scroll: 0, focus: undefined, openAddresses: [] };
 /** Enter was pressed in the search before its answer had arrived. */
 let isEnterPending = false;
+/** The click or tap that has begun last. An answer waits for its end, since drawing could move or replace its target. */
+let press = null;
+/** A longer press is no click, and must not let the page go stale. */
+const PRESS_MAX = SECOND;
 
 /** To be called when the link has changed. */
 function followLink() {
@@ -21,7 +25,7 @@ function followLink() {
     byId("overview").classList.add("outdated");
   }
   if (shownView.address !== before.address) {
-    clearHistory();
+    prepareForAddress();
     // A history begins with closed lists, as it does for those who get its link.
     openAddresses.clear();
     if (!shownView.address) for (const key of leftOverview.openAddresses) openAddresses.add(key);
@@ -31,7 +35,10 @@ function followLink() {
   if (shownView.address && shownView.address !== before.address) {
     byId("chosen-title").focus({ preventScroll: true });
     byId("cluster").scrollIntoView();
-  } else if (before.address && !shownView.address && document.activeElement !== byId("search")) {
+  } else if (before.address && !shownView.address && document.activeElement === byId("search")) {
+    // The findings above it have opened.
+    byId("search").scrollIntoView({ block: "nearest" });
+  } else if (before.address && !shownView.address) {
     focusOn(leftOverview.focus);
     scrollTo(0, leftOverview.scroll);
   } else if (shownView.page !== before.page && shownView.search === before.search) {
@@ -39,6 +46,14 @@ function followLink() {
     byId("cluster").scrollIntoView();
   }
   refresh();
+}
+
+/** To be called when another address has been chosen, or none. */
+function prepareForAddress() {
+  clearHistory();
+  // The findings can fill several screens, and concern the whole cluster.
+  byId("details").open = !shownView.address;
+  byId("details").querySelector("summary").hidden = !shownView.address;
 }
 
 /** Shows what needs no answer from the daemon. */
@@ -98,7 +113,15 @@ byId("search").addEventListener("keydown", (event) => {
   isEnterPending = true;
   chooseOnlyMatch();
 });
+addEventListener("pointerdown", () => {
+  press = Promise.withResolvers();
+  setTimeout(press.resolve, PRESS_MAX);
+});
+for (const type of ["click", "pointercancel"]) {
+  // With a timeout, so that the browser follows a link first.
+  addEventListener(type, () => press && setTimeout(press.resolve));
+}
 addEventListener("hashchange", followLink);
 history.scrollRestoration = "manual";
-clearHistory();
+prepareForAddress();
 showControls();

@@ -47,8 +47,13 @@ async function poll() {
   try {
     const options = { cache: "no-store", signal: AbortSignal.timeout(REQUEST_TIMEOUT) };
     const response = await fetch(query ? `${DATA_URL}?${query}` : DATA_URL, options);
-    if (response.ok) accept({ page: await response.json(), view, query }, asked);
-    else failure = REFUSALS[response.status] ?? `the server answers ${response.status}`;
+    if (response.ok) {
+      const page = await response.json();
+      await press?.promise;
+      accept({ page, view, query }, asked);
+    } else {
+      failure = REFUSALS[response.status] ?? `the server answers ${response.status}`;
+    }
   } catch (error) {
     failure = describeError(error);
   }
