@@ -81,9 +81,12 @@ fn figures(
 }
 
 fn lasted(episode: &Episode, end: Moment, format: fn(Duration) -> String) -> String {
+    // The step that ends a run can also end an outage.
+    let is_served_again = episode.change == Change::Outage && !episode.hosts.is_empty();
+
     if episode.from == end {
         "as the run ends".to_owned()
-    } else if episode.to == end {
+    } else if episode.to == end && !is_served_again {
         format!("for {}, until the end", format(episode.length()))
     } else {
         format!("for {}", format(episode.length()))
@@ -97,4 +100,21 @@ fn totals(seen: &AddressOutcome, format: fn(Duration) -> String) -> String {
         total => format(total),
     };
     format!("Downtime: {}. Split brain: {}.", total(seen.out), total(seen.twice))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::episodes::tests::service;
+
+    fn lasted_in(history: &ServiceHistory) -> String {
+        let end = Moment(300_000);
+        lasted(&episodes::harm(&history.seen, end)[0], end, |length| length.to_string())
+    }
+
+    #[test]
+    fn an_outage_lasts_until_the_end_only_if_no_host_serves_then() {
+        assert_eq!(lasted_in(&service("a", &[(0, &[1]), (100, &[])])), "for 200ms, until the end");
+        assert_eq!(lasted_in(&service("a", &[(0, &[1]), (100, &[]), (300, &[2])])), "for 200ms");
+    }
 }

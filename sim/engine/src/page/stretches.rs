@@ -100,9 +100,12 @@ fn worst_minute(stretches: &[Episode]) -> Option<Moment> {
         let (since, going, sum) = sums[sums.partition_point(|(other, ..)| *other <= at).max(1) - 1];
         sum + at.since(since).0 * going.unsigned_abs()
     };
-    let begins = stretches.iter().flat_map(|one| [one.from, Moment(one.to.0.saturating_sub(TROUBLE.0))]);
+    let begins = stretches.iter().flat_map(|stretch| {
+        [stretch.from, Moment(stretch.to.0.saturating_sub(TROUBLE.0))].map(|from| (from, stretch.length()))
+    });
     let inside = |from: Moment| sum_to(from + TROUBLE) - sum_to(from);
-    let from = begins.max_by_key(|from| (inside(*from), Reverse(*from)))?;
+    // Several stretches may each fill all of that time.
+    let (from, _) = begins.max_by_key(|&(from, length)| (inside(from), length, Reverse(from)))?;
     let to = from + TROUBLE;
     let met = || stretches.iter().filter(|one| one.from < to && one.to > from);
     let (first, last) = (met().map(|one| one.from).min()?.max(from), met().map(|one| one.to).max()?.min(to));
@@ -149,5 +152,15 @@ mod tests {
         let well = || service("a", &[(0, &[1])]);
         assert_eq!(seconds(focus(&[well()], end, None)), (0, 1_000));
         assert_eq!(seconds(focus(&[well()], end, Some(Moment(700 * SECOND)))), (645, 705));
+    }
+
+    #[test]
+    fn of_two_outages_that_each_fill_the_minute_the_longer_is_shown_first() {
+        let out =
+            service("a", &[(0, &[1]), (100_000, &[]), (151_000, &[1]), (500_000, &[]), (600_000, &[1])]);
+
+        let shown = focus(&[out], Moment(1_000 * SECOND), None);
+
+        assert_eq!(shown, (Moment(495 * SECOND), Moment(555 * SECOND)));
     }
 }
