@@ -188,6 +188,9 @@ fn slow_the_search_finds_messages_and_outlasts_reload_and_back() {
         browser.back();
         browser.wait_until("filter.text.value === ''");
         assert!(browser.text("#runs").contains("pong"));
+
+        browser.fill(SEARCH, "n2->n5 auth");
+        assert_eq!(browser.texts(MESSAGES).len(), 1);
     }
 }
 

@@ -13,7 +13,8 @@ const GROUPS = new Map([
 const lineKinds = new Set(histories[0].rows.filter(row => !row.event && !row.isMessage).map(line => line.kind));
 const kinds = [...GROUPS.keys(), ...[...lineKinds].sort()];
 
-const simplified = text => text.replace(/\s+/g, ' ').trim().toLowerCase();
+/** Few keyboards have the arrow of a message's route, so `->` stands for it. */
+const simplified = text => text.replace(/\s*(?:->|→)\s*/g, ' → ').replace(/\s+/g, ' ').trim().toLowerCase();
 const searchText = () => simplified(place.text);
 const isFiltered = () => searchText() !== '' || place.host !== null;
 /** A search covers everything, unless the reader has chosen a kind. */
@@ -31,7 +32,7 @@ function searchable(row) {
 function concerns(row, host) {
   if (row.isMessage) return row.from === host || row.to === host;
   if (row.host !== null) return row.host === host;
-  return row.text.split(/:? |,/).some(word => word === 'all' || word === hostName(host));
+  return row.text.split(/:?\s|[,;]/).some(word => word === 'all' || word === hostName(host));
 }
 
 /** The rows that match the search and the host. */

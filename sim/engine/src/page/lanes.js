@@ -108,7 +108,7 @@ function addLanes() {
   addLane(recorded ? 'UTC' : '', 'Time', () => 20, paintAxis, () => '');
   const addresses = services.filter(service => service.address);
   const used = services.filter(service => service.for_clients && !service.address);
-  if (addresses.length) heading(recorded ? 'Floating addresses' : 'Floating addresses, as a client sees them');
+  if (addresses.length) heading(recorded ? 'Virtual IPs' : 'Virtual IPs, as a client sees them');
   addMany(addresses, 'addresses', addService, service => finalOverlap(service) ? run.end : timeOut(service));
   if (used.length) heading('Served to clients');
   addMany(used, 'lanes', addService, timeOut);

@@ -52,7 +52,7 @@ function addLegend() {
   const whole = how => [{ from: 0, to: 1, how, by: 0, all: [0, 1] }];
   if (services.length) {
     entry(services.some(service => service.for_clients) ? 'downtime: no answer' : 'none', pen => { pen.fillStyle = colours.bad; pen.fillRect(0, 0, 24, height); });
-    entry('split brain: two hosts at once', pen => paintService(pen, whole('twice'), scale));
+    entry('split brain: several hosts at once', pen => paintService(pen, whole('twice'), scale));
   }
   const seen = new Set(hosts.flatMap(states => states.map(span => span.shown)));
   // Where they differ, the lanes say in words how hosts are that are well.
