@@ -8,12 +8,13 @@ use standin_cluster::Cluster;
 use standin_sim_engine::kit::WrongSetting;
 use standin_sim_engine::plan::{Setup, Step, StepAction};
 use standin_sim_engine::world::fault::Fault;
+use standin_sim_engine::world::ids::HostId;
 use standin_sim_engine::world::time::Moment;
 use standin_sim_engine::world::{News, World};
 
 use crate::oracle::{Finding, Record, is_at_rest, judge};
 use crate::settings::Layout;
-use crate::{Action, act, host};
+use crate::{Action, act, host, reach};
 
 /// A simulated cluster that behaves exactly as in a scenario with the same steps.
 #[derive(Clone, Debug)]
@@ -151,7 +152,7 @@ impl Player {
 
     /// Sends a request that no verb can express to a host's daemon.
     #[cfg(test)]
-    pub(crate) fn ask(&mut self, host: crate::HostId, request: standin_cluster::Request) {
+    pub(crate) fn ask(&mut self, host: HostId, request: standin_cluster::Request) {
         act::ask(&mut self.world, host, request);
     }
 
@@ -163,6 +164,16 @@ impl Player {
     #[must_use]
     pub const fn world(&self) -> &World<Cluster> {
         &self.world
+    }
+
+    /// The hosts that could not answer IPv4 clients behind the gateway. There are none without a gateway.
+    #[must_use]
+    pub fn hosts_without_default_route(&self) -> Vec<HostId> {
+        if self.layout.lacks_gateway {
+            return Vec::new();
+        }
+        let hosts = self.world.members();
+        hosts.filter(|host| !reach::can_have_default_route(&self.layout, &self.world, *host)).collect()
     }
 
     /// How many connections clients have opened.

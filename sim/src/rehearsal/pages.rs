@@ -4,14 +4,13 @@
 use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::io;
-use std::net::IpAddr;
 
 use standin_core::time::Duration;
 use standin_sim_engine::explanation::Explanation;
 
 use super::report::{COLUMNS, Figures, Rating, Report, Row};
 use super::troubles::Trouble;
-use super::{Cluster, Outage, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
+use super::{Cluster, Rehearsable, Rehearsal, Rehearsed, Seen, seen, timeline};
 use crate::outcome::{Outcome, Verdict};
 use crate::world::time::Moment;
 use standin_sim_engine::page::{self, ForOperators, Heading, STYLE, Summary, Tone, escaped};
@@ -66,8 +65,8 @@ pub(super) struct Timeline {
     pub(super) links: Vec<(String, String)>,
     pub(super) since: Moment,
     pub(super) mended: Option<Moment>,
-    /// An address that clients behind the gateway cannot reach until the repair. The simulated client is on the link.
-    pub(super) unrouted: Option<IpAddr>,
+    /// The figures of each address in the run that is drawn.
+    pub(super) seen: Vec<Seen>,
 }
 
 impl<K: Rehearsable> Rehearsal<K> {
@@ -101,6 +100,7 @@ impl<K: Rehearsable> Rehearsal<K> {
                 let (mut links, wait) = (links.clone(), report.unsimulated(row.kind));
                 let (file, _) = links.remove(place);
                 timeline::insert_wait(&mut outcome, trouble.since, wait);
+                let mended = trouble.mended.map(|mended| mended + wait);
                 let page = Timeline {
                     title: capitalised(row.kind.name),
                     figures,
@@ -108,8 +108,8 @@ impl<K: Rehearsable> Rehearsal<K> {
                     caption: format!("The run with {has}: {}", cluster.name_hosts(&trouble.what)),
                     links,
                     since: trouble.since,
-                    mended: trouble.mended.map(|mended| mended + wait),
-                    unrouted: None,
+                    mended,
+                    seen: seen(&outcome, trouble.since, mended),
                 };
                 pages.push((file, page.write(cluster, &[], outcome)?));
             }
@@ -139,7 +139,7 @@ impl<K: Rehearsable> Rehearsal<K> {
             links: Vec::new(),
             since,
             mended: None,
-            unrouted: None,
+            seen: seen(outcome, since, None),
         };
         Ok((INDEX.to_owned(), page.write(self.cluster(), self.assumed(), outcome.clone())?))
     }
@@ -222,12 +222,8 @@ impl Timeline {
         assumed: &[String],
         mut outcome: Outcome,
     ) -> io::Result<Vec<u8>> {
-        let Self { title, figures, runs, caption, links, since, mended, unrouted } = self;
-        let seen = seen(&outcome, since, mended);
-        let mut table = by_address(&seen);
-        if let Some(unrouted) = seen.iter().find(|seen| Some(seen.address) == unrouted) {
-            add_routed_clients(&mut table, *unrouted);
-        }
+        let Self { title, figures, runs, caption, links, since, mended, seen } = self;
+        let table = by_address(&seen);
         let reported = timeline::lane_figures(&outcome, &seen, since, mended);
 
         let begin = timeline::split_downtime(&mut outcome, since);
@@ -266,20 +262,6 @@ fn by_address(seen: &[Seen]) -> Vec<[String; 4]> {
         }
     }
     table
-}
-
-/// Puts a line for the clients behind the gateway first, and says whom the other lines are about.
-fn add_routed_clients(table: &mut Vec<[String; 4]>, on_link: Seen) {
-    for [.., addresses] in &mut table[1..] {
-        *addresses += " for clients on the link";
-    }
-
-    let routed = Seen { out: Outage::UntilMended, ..on_link };
-    let [downtime, split_brain, moves] = Figures::of(&[routed], true, None).cells();
-    table.insert(
-        1,
-        [downtime, split_brain, moves, format!("{} for clients behind the gateway", routed.address)],
-    );
 }
 
 const fn tone(rating: Rating) -> Tone {

@@ -58,6 +58,52 @@ fn a_fault_that_status_cannot_show_is_reported_even_if_no_host_is_left() {
     assert_eq!(seen(&outcome, Moment(5_000_000), Some(mended))[0].out, Outage::UntilMended);
 }
 
+/// The data of the timeline of the first row with this harm.
+fn timeline_of(deep: &Deep, harm: &str) -> Value {
+    let report = deep.json();
+    let row = report["rows"].as_array().unwrap().iter().position(|row| row["harm"] == harm);
+    let row = row.unwrap_or_else(|| panic!("no row has {harm}: {report}"));
+
+    let (_, page) = deep.timelines("cluster").unwrap().swap_remove(row);
+    let page = String::from_utf8(page).unwrap();
+    let (_, rest) = page.split_once("id=\"data\">").unwrap();
+    serde_json::from_str(rest.split_once("</script>").unwrap().0).unwrap()
+}
+
+#[test]
+fn the_timeline_of_a_routed_outage_shows_it_from_the_lost_route_to_the_repair() {
+    let (rehearsal, _) = Rehearsal::read("protocol cluster\nnodes 1\nset vips 1\n").unwrap();
+    let wanted = |name: &str| name == "link restart drops the default route";
+    let deep = Deep::search_within(&rehearsal, 2, false, wanted, u64::MAX);
+
+    let page = timeline_of(&deep, "routed outage");
+
+    let lane = &page["services"][0];
+    assert_eq!(lane["outages"], json!([{ "from": 6_000_000, "to": 36_000_000, "lasted": "until repaired" }]));
+    assert_eq!(lane["totals"], "Downtime: until repaired. Split brain: none. Moves: 0.");
+    assert_eq!(page["summary"]["result"], lane["totals"]);
+    assert_eq!(page["rehearsal"]["table"][1][0], "until repaired");
+}
+
+#[test]
+#[ignore = "slow: long runs of many pairs"]
+fn slow_the_timeline_of_a_flapping_address_counts_it_as_down_even_if_it_answers_at_the_repair() {
+    // The check's interval puts the repair into the second for which the unit runs.
+    let file = "protocol cluster\nnodes 2\nset vips 1\nset units 10.1.0.10 db.service\n\
+                set checks web every=5700ms down-after=1\n";
+    let (rehearsal, _) = Rehearsal::read(file).unwrap();
+    let wanted = |name: &str| name == "db.service dies after each start";
+    let deep = Deep::search_within(&rehearsal, 2, false, wanted, u64::MAX);
+
+    let page = timeline_of(&deep, "outage");
+
+    let caption = page["rehearsal"]["caption"].as_str().unwrap();
+    assert!(caption.contains("10.1.0.10 flaps, and counts as down: it fails for 17 s of"), "{caption}");
+    assert_eq!(page["summary"]["verdict"], "stays down");
+    assert_eq!(page["rehearsal"]["table"][1][0], "until repaired");
+    assert!(page["services"][0]["outages"].as_array().unwrap().len() > 3, "{}", page["services"]);
+}
+
 #[test]
 fn what_exceeds_the_budget_is_named_and_does_not_depend_on_the_cores() {
     let deep = search(REFUSAL, 1, false, 1);

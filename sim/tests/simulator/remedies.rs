@@ -1,14 +1,17 @@
 //! `rehearse --deep`: which remedies it recommends, and that they hold with seeds that it has not tried.
 
+use std::fs;
 use std::ops::Range;
 
 use serde_json::{Value, json};
 use standin_core::time::Duration;
-use standin_sim::rehearsal::deep::Deep;
+use standin_sim::rehearsal::deep::{Deep, REMEDY_EVENTS};
 use standin_sim::rehearsal::troubles::{Kind, Trouble};
 use standin_sim::rehearsal::{Cluster, Outage, Rehearsal, Seen};
 use standin_sim::world::time::Moment;
 use standin_sim_cluster::ClusterKit;
+
+use crate::{output, temporary};
 
 const WITNESS: &str = "a witness: one more node, elsewhere, that only votes";
 const THIRD_NODE: &str = "one more node that serves addresses";
@@ -27,7 +30,7 @@ fn pair(cables: u32) -> String {
 /// The rows of the pairs that begin with this fault, after each remedy has withstood its row's scenario with fresh seeds.
 fn checked_rows(file: &str, first: &str) -> Vec<Value> {
     let (rehearsal, _) = Rehearsal::<ClusterKit>::read(file).unwrap();
-    let report = Deep::search_within(&rehearsal, 2, true, |name| name == first, u64::MAX).json();
+    let report = Deep::search_within(&rehearsal, 2, true, |name| name == first, REMEDY_EVENTS).json();
     assert_eq!(report["bugs"], json!([]));
 
     let changes = rehearsal.changes(None);
@@ -116,10 +119,44 @@ fn slow_the_report_its_json_and_its_page_say_that_no_change_holds() {
     // Only these two hosts may serve the address, so a third does not help.
     let (rehearsal, _) = Rehearsal::read(&format!("{}set address-nodes 10.1.0.10@n0+n1\n", pair(1))).unwrap();
 
-    let deep = Deep::search_within(&rehearsal, 2, true, |name| name == "kernel refuses addresses", u64::MAX);
+    let deep =
+        Deep::search_within(&rehearsal, 2, true, |name| name == "kernel refuses addresses", REMEDY_EVENTS);
 
     let none = "none of the simulated changes prevents it in every run";
     assert_eq!(deep.json()["rows"][0]["remedies"], json!([]));
     assert!(deep.text().contains(none), "{}", deep.text());
     assert!(deep.html().contains(none), "{}", deep.html());
+}
+
+#[test]
+#[ignore = "slow: the whole command"]
+fn slow_the_command_finds_a_witness_a_third_node_and_a_second_cable_for_a_pair() {
+    let (_directory, [file]) = temporary(["pair.scn"]);
+    fs::write(&file, pair(1)).unwrap();
+
+    let report: Value = serde_json::from_str(&output(&format!("rehearse {file} --deep --json"))).unwrap();
+
+    assert_has_the_remedies_of_a_pair(&report["pairs"]);
+}
+
+/// Its slow checks make each run twelve times as long. The remedies' budget does not depend on how many pairs were tried.
+#[test]
+#[ignore = "slow: millions of events"]
+fn slow_the_budget_suffices_for_all_remedies_of_a_pair_with_many_addresses_and_slow_checks() {
+    let file = "protocol cluster\nnodes 2\nset cables 1\nset vips 20\n\
+                set checks a every=30s down-after=3, b every=30s down-after=3, c, d\n";
+    let (rehearsal, _) = Rehearsal::read(file).unwrap();
+    let wanted = |name: &str| ["kernel refuses addresses", "beacons are dropped"].contains(&name);
+
+    let deep = Deep::search_within(&rehearsal, 2, true, wanted, REMEDY_EVENTS);
+
+    assert_has_the_remedies_of_a_pair(&deep.json());
+    assert!(!deep.text().contains("budget"), "{}", deep.text());
+}
+
+fn assert_has_the_remedies_of_a_pair(report: &Value) {
+    let rows = report["rows"].as_array().unwrap();
+    assert_eq!(*remedies(rows, "outage"), json!([THIRD_NODE]));
+    assert_eq!(*remedies(rows, "routed outage"), json!([THIRD_NODE]));
+    assert_eq!(*remedies(rows, "split brain"), json!([WITNESS, THIRD_NODE, SECOND_CABLE]));
 }

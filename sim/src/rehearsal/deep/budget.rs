@@ -1,12 +1,13 @@
 //! The work that one `rehearse --deep` may do, and which single faults it leaves out to keep to that.
 //!
-//! The budget is a number of simulated events, which three parts share:
+//! The budget is a number of simulated events, which two parts share:
 //!
 //! | part | share | if it does not fit |
 //! |---|---|---|
 //! | the table of single faults, and its advice | up to two fifths | the advice is dropped. Then each kind of fault is tried on fewer hosts, and the invariants are not checked |
-//! | pairs of faults | what is left, except for the remedies | pairs with a hidden first fault go first, and the report names the omitted ones |
-//! | remedies | at least an eighth of what the table leaves | the row says that not all changes were tried |
+//! | pairs of faults | what is left | pairs with a hidden first fault go first, and the report names the omitted ones |
+//!
+//! The remedies have a budget of their own. If that does not suffice, a row says that not all changes were tried.
 //!
 //! Each kind of single fault is tried at least once, which can exceed the budget with very slow checks or hundreds of claims.
 //! The budget does not cover the timelines of `--html`. With `--at-most`, the table is never shortened.
@@ -22,10 +23,13 @@ use crate::rehearsal::Rehearsal;
 use crate::rehearsal::troubles::{SPLIT, TWO_HOSTS, Trouble};
 use crate::scenario::command::prepare;
 
-/// The simulated events of the whole command. Unlike a time, it gives the same report on every machine.
+/// The simulated events of the single faults and their pairs. Unlike a time, it gives the same report on every machine.
 pub(super) const EVENTS: u64 = 20_000_000;
 /// The part of those that the table of single faults and its advice may take.
 const TABLE_EVENTS: u64 = 8_000_000;
+/// The events of the search for remedies. For two hosts, confirming them costs about as much as trying all pairs. Only
+/// changes that have helped once are confirmed, so most clusters need a small part of this.
+pub const REMEDY_EVENTS: u64 = EVENTS;
 
 /// What is left to spend. The table's runs are priced beforehand, by the events of a calm cluster.
 #[derive(Debug, Default)]
@@ -99,7 +103,7 @@ impl Budget {
         self.spent = TABLE_EVENTS;
     }
 
-    /// What is left for the pairs and their remedies.
+    /// What is left for the pairs.
     pub(super) const fn left(&self) -> u64 {
         EVENTS.saturating_sub(self.spent)
     }

@@ -1,18 +1,12 @@
-//! The pairs of faults as HTML: the rows, a grid of all pairs, and a timeline for each row.
+//! The pairs of faults as HTML: the rows, and a grid of all pairs.
 
 use std::collections::BTreeMap;
-use std::io;
 
-use standin_core::time::Duration;
-use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::Damage;
 
 use super::report::damage_name;
 use super::{Deep, ROWS_MAX};
-use crate::outcome::Verdict;
-use crate::rehearsal::pages::{INDEX, Timeline, html_row, html_table, with_code};
-use crate::rehearsal::report::{Figures, Rating};
-use crate::rehearsal::{Outage, play, seen};
+use crate::rehearsal::pages::{html_row, html_table, with_code};
 use standin_sim_engine::page::escaped;
 
 pub(super) const HEADER: &str = "protocol cluster\n";
@@ -123,43 +117,6 @@ impl Deep {
         }
         html + "\n</table></div>\n"
     }
-
-    /// The file name and the content of each row's timeline.
-    ///
-    /// # Errors
-    /// If one cannot be simulated.
-    pub fn timelines(&self, cluster_name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
-        let mut pages = Vec::new();
-        for (number, row) in (1..).zip(self.reported()) {
-            let (cluster, trouble) = self.example(row);
-            let outcome = play::<ClusterKit>(&cluster.scenario_with(HEADER, &trouble))
-                .map_err(|problems| io::Error::other(problems.to_string()))?;
-            let seen = seen(&outcome, trouble.since, trouble.mended);
-            let mut figures = Figures::of(&seen, outcome.verdict == Verdict::Passed, None);
-            let mut caption = cluster.name_hosts(&trouble.what);
-            let mut unrouted = None;
-            if row.damage == Damage::RoutedOutage {
-                figures.downtime = figures.downtime.max(Outage::UntilMended);
-                figures.rating = figures.rating.max(Rating::StaysDown);
-                unrouted = self.cases[row.cases[0]].harm.map(|harm| harm.address);
-            }
-            if let Some(remark) = remark(row.damage, figures) {
-                caption += &format!(". {remark}");
-            }
-            let page = Timeline {
-                title: format!("{number}. {}", row.title()),
-                figures,
-                runs: 1,
-                caption,
-                links: vec![(format!("{INDEX}#deep"), format!("All faults of {cluster_name}"))],
-                since: trouble.since,
-                mended: trouble.mended,
-                unrouted,
-            };
-            pages.push((file_name(number), page.write(&cluster, &[], outcome)?));
-        }
-        Ok(pages)
-    }
 }
 
 /// The lines of the status are one sentence. Those of the other facts are separate items.
@@ -172,23 +129,7 @@ fn fact_html(name: &str, lines: &[String]) -> String {
     }
 }
 
-/// Explains why a timeline does not show the harm that its title names.
-fn remark(damage: Damage, figures: Figures) -> Option<&'static str> {
-    const NONE: Outage = Outage::For(Duration::ZERO);
-    const BY_CHANCE: &str = "The harm in the title depends on the timing, and this run does not have it";
-    match damage {
-        Damage::RoutedOutage => Some("The timeline shows a client on the link"),
-        Damage::SplitBrain if figures.split_brain < Outage::UntilMended => Some(BY_CHANCE),
-        Damage::BriefSplitBrain if figures.split_brain == NONE => Some(BY_CHANCE),
-        Damage::Outage if figures.downtime == NONE => Some(BY_CHANCE),
-        Damage::Outage if figures.downtime < Outage::UntilMended => Some(
-            "The search saw an address down for most of the time. The downtime here is this run's longest single outage",
-        ),
-        Damage::SplitBrain | Damage::BriefSplitBrain | Damage::Outage => None,
-    }
-}
-
-fn file_name(number: usize) -> String {
+pub(super) fn file_name(number: usize) -> String {
     format!("pair-{number}.html")
 }
 

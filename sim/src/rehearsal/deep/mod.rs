@@ -1,6 +1,7 @@
 //! `rehearse --deep`: the pairs of faults that cause split brain or a lasting outage.
 //!
-//! This file runs the faults within the `budget`, `rows` groups the harmful ones, and `remedies` tries changes against them.
+//! This file runs the faults within the `budget`, `rows` groups the harmful ones, and `remedies` tries changes against them,
+//! in `trials`. `timelines` draws a run of each row.
 //! `report` and `places` put them into words and JSON, and `grid` into HTML.
 
 mod budget;
@@ -9,6 +10,8 @@ mod places;
 mod remedies;
 mod report;
 mod rows;
+mod timelines;
+mod trials;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -17,17 +20,16 @@ use standin_core::time::Duration;
 use standin_sim_cluster::ClusterKit;
 use standin_sim_cluster::bursts::stage::{Injection, LastingHarm, Shown, Stage};
 
-pub use self::budget::Budget;
-use self::remedies::{CutShort, Pair, Search};
+pub use self::budget::{Budget, REMEDY_EVENTS};
+use self::remedies::{CutShort, Goal, Search};
 use self::rows::{Label, Row};
+use self::trials::Pair;
 use super::progress::Workers;
 use super::troubles::{AT, HANG};
 use super::{Cluster, Rehearsal};
 use crate::scenario::parse::parse;
 use crate::world::time::Moment;
 
-/// The pairs leave one part in so many of their budget to the remedies.
-const REMEDIES_SHARE: u64 = 8;
 /// An outage counts as lasting once it has gone on for this long, or for three times as long as the cluster needs to settle.
 const LASTING: Duration = Duration::from_secs(30);
 /// Remedies and timelines are for so many rows.
@@ -61,6 +63,14 @@ pub struct Deep {
     bugs: Vec<String>,
     /// The events of the faults alone and of their pairs.
     spent: u64,
+}
+
+/// The simulated events that a search may take.
+#[derive(Clone, Copy, Debug)]
+struct Allowance {
+    pairs: u64,
+    /// None if no remedies are wanted.
+    remedies: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -166,10 +176,11 @@ impl Deep {
         with_remedies: bool,
         budget: &Budget,
     ) -> Self {
-        Self::search_with(rehearsal, workers, with_remedies, |_| true, budget.left())
+        let allowance = Allowance { pairs: budget.left(), remedies: with_remedies.then_some(REMEDY_EVENTS) };
+        Self::search_with(rehearsal, workers, |_| true, allowance)
     }
 
-    /// The same in `jobs` threads, for the first faults that are `wanted`, and so many events.
+    /// The same in `jobs` threads, for the first faults that are `wanted`. The pairs get so many events, and so do the remedies.
     #[must_use]
     pub fn search_within(
         rehearsal: &Rehearsal<ClusterKit>,
@@ -178,15 +189,15 @@ impl Deep {
         wanted: impl Fn(&str) -> bool,
         budget: u64,
     ) -> Self {
-        Self::search_with(rehearsal, Workers { jobs, shows_progress: false }, with_remedies, wanted, budget)
+        let allowance = Allowance { pairs: budget, remedies: with_remedies.then_some(budget) };
+        Self::search_with(rehearsal, Workers { jobs, shows_progress: false }, wanted, allowance)
     }
 
     fn search_with(
         rehearsal: &Rehearsal<ClusterKit>,
         workers: Workers,
-        with_remedies: bool,
         wanted: impl Fn(&str) -> bool,
-        budget: u64,
+        allowance: Allowance,
     ) -> Self {
         let subject = Subject::new(rehearsal);
         let mut deep = Self {
@@ -195,7 +206,7 @@ impl Deep {
             names: Vec::new(),
             cases: Vec::new(),
             rows: Vec::new(),
-            has_remedies: with_remedies,
+            has_remedies: allowance.remedies.is_some(),
             left_out: BTreeSet::new(),
             ignored: BTreeSet::new(),
             bugs: Vec::new(),
@@ -211,12 +222,11 @@ impl Deep {
         deep.names = faults.iter().map(|fault| fault.name.clone()).collect();
         deep.names.dedup();
         faults.retain(|fault| wanted(&fault.name));
-        let for_pairs = if with_remedies { budget - budget / REMEDIES_SHARE } else { budget };
-        let singles = deep.try_singles(&subject, &faults, workers, for_pairs);
-        let firsts = deep.within_budget(singles, for_pairs);
-        deep.try_pairs(&subject, &firsts, workers, for_pairs);
+        let singles = deep.try_singles(&subject, &faults, workers, allowance.pairs);
+        let firsts = deep.within_budget(singles, allowance.pairs);
+        deep.try_pairs(&subject, &firsts, workers, allowance.pairs);
         deep.rows = rows::group(&deep.cases);
-        if with_remedies {
+        if let Some(budget) = allowance.remedies {
             deep.try_remedies(rehearsal, calm.addresses().len(), workers, budget);
         }
         deep
@@ -288,9 +298,15 @@ impl Deep {
         workers: Workers,
         budget: u64,
     ) {
-        let mut search = Search::new(rehearsal, addresses, workers, budget.saturating_sub(self.spent));
-        for row in self.rows.iter_mut().take(ROWS_MAX) {
-            row.remedies = search.remedies(&Pair::all_of(row));
+        let goal = |row: &Row| Goal {
+            pairs: Pair::all_of(row),
+            involves_checks: self.cases_in_order(row).all(Case::involves_checks),
+        };
+        let goals: Vec<_> = self.reported().iter().map(goal).collect();
+
+        let found = Search::new(rehearsal, addresses, workers, budget).remedies(&goals);
+        for (row, remedies) in self.rows.iter_mut().zip(found) {
+            row.remedies = remedies;
             if let Some(CutShort::Crash(message)) = &row.remedies.cut_short {
                 self.bugs.push(message.clone());
             }

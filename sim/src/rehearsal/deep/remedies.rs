@@ -4,16 +4,18 @@
 //! faults first runs on the unchanged cluster with other seeds, until it has done harm [`HARMFUL_RUNS`] times. A remedy must then
 //! withstand it with [`MARGIN`] times as many seeds. A change that makes no difference passes that by chance at most once in
 //! `(MARGIN + 1) ^ HARMFUL_RUNS` = 64 times, however rare the harm is.
+//!
+//! The rows share one budget, and take short turns. The next turn goes to the row that has spent least, among those without a
+//! remedy if there are any. So an expensive row cannot starve a cheap one, and no row gets a second remedy while another lacks its first.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use standin_sim_cluster::ClusterKit;
-use standin_sim_cluster::bursts::stage::Injection;
 
-use super::rows::{Label, Row};
-use super::{Subject, metered};
-use crate::rehearsal::advice::Change;
+use super::metered;
+use super::trials::{Pair, Purpose, try_pairs};
+use crate::rehearsal::advice::{Change, is_about_checks};
 use crate::rehearsal::progress::Workers;
 use crate::rehearsal::{Cluster, Rehearsal};
 
@@ -27,6 +29,8 @@ const MARGIN: u64 = 3;
 const REMEDY_SEEDS_MAX: u64 = SEEDS_MAX * MARGIN;
 /// If those run out, the pair must have struck with so many of them.
 const STRIKES_MIN: u64 = HARMFUL_RUNS * MARGIN;
+/// A row tries at most so many seeds of a remedy in one turn.
+const SEEDS_PER_TURN: u64 = HARMFUL_RUNS * MARGIN;
 
 /// The changes that prevent the harm of a row.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,39 +51,17 @@ pub(super) enum CutShort {
     Crash(String),
 }
 
-/// One first fault of a row, and one of its second faults if it has any.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Pair {
-    first: Label,
-    second: Option<Label>,
-}
-
-impl Pair {
-    pub(super) fn all_of(row: &Row) -> Vec<Self> {
-        let mut seconds: Vec<_> = row.seconds.iter().cloned().map(Some).collect();
-        if seconds.is_empty() {
-            seconds.push(None);
-        }
-
-        let mut pairs = Vec::new();
-        for first in &row.firsts {
-            pairs.extend(seconds.iter().map(|second| Self { first: first.clone(), second: second.clone() }));
-        }
-        pairs
-    }
-
-    /// With one more host, "a standby" can have become "the same host".
-    fn ends_with(&self, first: &Injection, second: &Injection) -> bool {
-        self.second
-            .as_ref()
-            .is_some_and(|label| *label == Label::after(first, second) || *label == Label::of(second))
-    }
+/// What a remedy has to prevent.
+#[derive(Clone, Debug)]
+pub(super) struct Goal {
+    pub(super) pairs: Vec<Pair>,
+    /// Whether a service or a check fails in every pair. Otherwise no change to the checks can prevent them all.
+    pub(super) involves_checks: bool,
 }
 
 /// The search for the remedies of one cluster's rows, which share a budget.
 pub(super) struct Search<'r> {
-    cluster: &'r Cluster,
-    changes: Vec<(String, Change)>,
+    rehearsal: &'r Rehearsal<ClusterKit>,
     /// How many addresses the cluster serves. A remedy must not serve fewer.
     addresses: usize,
     workers: Workers,
@@ -89,120 +71,119 @@ pub(super) struct Search<'r> {
 
 impl<'r> Search<'r> {
     /// A search that is `allowed` so many events.
-    pub(super) fn new(
+    pub(super) const fn new(
         rehearsal: &'r Rehearsal<ClusterKit>,
         addresses: usize,
         workers: Workers,
         allowed: u64,
     ) -> Self {
-        let changes = rehearsal.changes(None);
-        Self { cluster: &rehearsal.cluster, changes, addresses, workers, allowed, spent: 0 }
+        Self { rehearsal, addresses, workers, allowed, spent: 0 }
     }
 
-    /// The changes that prevent the harm of all these pairs.
-    pub(super) fn remedies(&mut self, pairs: &[Pair]) -> Remedies {
-        let mut confirmed = Vec::new();
-        let cut_short = self.find(pairs, &mut confirmed).err();
-        Remedies { confirmed, cut_short }
+    /// The remedies for each goal.
+    pub(super) fn remedies(&mut self, goals: &[Goal]) -> Vec<Remedies> {
+        let changes = self.rehearsal.changes(None);
+        let mut rows: Vec<_> = goals.iter().map(|goal| RowSearch::new(goal, &changes)).collect();
+
+        while let Some(row) = rows
+            .iter_mut()
+            .filter(|row| row.is_open())
+            .min_by_key(|row| (!row.remedies.confirmed.is_empty(), row.spent))
+        {
+            let before = self.spent;
+            row.remedies.cut_short = self.take_turn(row).err();
+            row.spent += self.spent - before;
+        }
+        rows.into_iter().map(|row| row.remedies).collect()
     }
 
-    fn find(&mut self, pairs: &[Pair], confirmed: &mut Vec<String>) -> Result<(), CutShort> {
-        let candidates = self.candidates(pairs)?;
-        if candidates.is_empty() {
-            return Ok(());
+    fn take_turn(&mut self, row: &mut RowSearch<'_>) -> Result<(), CutShort> {
+        if self.spent >= self.allowed {
+            return Err(CutShort::Budget);
         }
 
-        let seeds_needed = self.seeds_needed(pairs)?;
-        for (what, change) in candidates {
-            if self.holds(&change.cluster, &seeds_needed)? {
-                confirmed.push(what);
+        match &mut row.phase {
+            Phase::Screening => {
+                row.candidates = self.screen(row.pairs, row.candidates.make_contiguous())?;
+                row.phase = Phase::Measuring(Baseline::new(row.pairs));
+            }
+            Phase::Measuring(baseline) => {
+                self.measure_next_seed(baseline)?;
+                if baseline.is_complete() {
+                    row.phase = Phase::Confirming(baseline.tallies()?);
+                }
+            }
+            Phase::Confirming(tallies) => {
+                let (what, change) = row.candidates[0];
+                let withstands = self.withstands_next_seeds(&change.cluster, tallies)?;
+                if withstands && tallies.values().any(|tally| !tally.next_seeds().is_empty()) {
+                    return Ok(());
+                }
+
+                if withstands && have_struck_enough(tallies) {
+                    row.remedies.confirmed.push(what.clone());
+                }
+                row.candidates.pop_front();
+                for tally in tallies.values_mut() {
+                    *tally = Tally::new(tally.needed);
+                }
             }
         }
         Ok(())
     }
 
     /// The changes that withstand the pairs with the seed of the report.
-    fn candidates(&mut self, pairs: &[Pair]) -> Result<Vec<(String, Change)>, CutShort> {
-        self.check_budget()?;
-
+    fn screen<'c>(
+        &mut self,
+        pairs: &[Pair],
+        changes: &[Candidate<'c>],
+    ) -> Result<VecDeque<Candidate<'c>>, CutShort> {
         let pairs: Vec<_> = pairs.iter().collect();
         let addresses = self.addresses;
-        let work = |(_, change): &(String, Change)| {
+        let work = |candidate: &Candidate<'c>| {
+            let (_, change) = *candidate;
             metered(|spent| {
                 let result = try_pairs(&change.cluster, &pairs, Purpose::Screening, spent);
                 result.is_ok_and(|tried| !tried.struck.is_empty() && tried.is_harmless(addresses))
             })
         };
 
-        let mut candidates = Vec::new();
-        let tried = self.workers.run("pairs: changes", &self.changes, work, |change, (passes, events)| {
+        let mut passed = VecDeque::new();
+        let tried = self.workers.run("pairs: changes", changes, work, |candidate, (passes, events)| {
             if passes {
-                candidates.push(change.clone());
+                passed.push_back(*candidate);
             }
             self.spent += events;
             self.spent <= self.allowed
         });
-        if tried < self.changes.len() { Err(CutShort::Budget) } else { Ok(candidates) }
+        if tried < changes.len() { Err(CutShort::Budget) } else { Ok(passed) }
     }
 
-    /// With how many other seeds a remedy must withstand each pair.
-    fn seeds_needed<'p>(&mut self, pairs: &'p [Pair]) -> Result<BTreeMap<&'p Pair, u64>, CutShort> {
-        let mut open: BTreeMap<&Pair, u64> = pairs.iter().map(|pair| (pair, 0)).collect();
-        let mut needed = BTreeMap::new();
-        for number in 1..=SEEDS_MAX {
-            self.check_budget()?;
+    /// Runs the unchanged cluster with one more seed, against the pairs that have not yet harmed it often enough.
+    fn measure_next_seed(&mut self, baseline: &mut Baseline<'_>) -> Result<(), CutShort> {
+        baseline.seeds += 1;
+        let cluster = with_other_seed(&self.rehearsal.cluster, baseline.seeds);
+        let open: Vec<_> = baseline.open.keys().copied().collect();
+        let tried = try_pairs(&cluster, &open, Purpose::Measuring, &mut self.spent)
+            .map_err(|message| CutShort::Crash(format!("seed {}: {message}", cluster.setup.seed)))?;
 
-            let cluster = with_other_seed(self.cluster, number);
-            let open_pairs: Vec<_> = open.keys().copied().collect();
-            let tried = try_pairs(&cluster, &open_pairs, Purpose::Measuring, &mut self.spent)
-                .map_err(|message| CutShort::Crash(format!("seed {}: {message}", cluster.setup.seed)))?;
-
-            for pair in tried.harmful {
-                let harmful_runs = open.entry(pair).or_default();
-                *harmful_runs += 1;
-                if *harmful_runs == HARMFUL_RUNS {
-                    open.remove(pair);
-                    needed.insert(pair, number * MARGIN);
-                }
-            }
-            if open.is_empty() {
-                return Ok(needed);
+        for pair in tried.harmful {
+            let harmful_runs = baseline.open.entry(pair).or_default();
+            *harmful_runs += 1;
+            if *harmful_runs == HARMFUL_RUNS {
+                baseline.open.remove(pair);
+                baseline.needed.insert(pair, baseline.seeds * MARGIN);
             }
         }
-        if needed.is_empty() {
-            return Err(CutShort::RareHarm);
-        }
-
-        // The other pairs tell a remedy from luck. It must still withstand the rare ones, with the most seeds.
-        needed.extend(open.into_keys().map(|pair| (pair, REMEDY_SEEDS_MAX)));
-        Ok(needed)
+        Ok(())
     }
 
-    /// Whether a changed cluster withstands each pair with so many other seeds. Only those with which the pair strikes count.
-    fn holds(&mut self, changed: &Cluster, seeds_needed: &BTreeMap<&Pair, u64>) -> Result<bool, CutShort> {
-        let mut tallies: BTreeMap<&Pair, Tally> = seeds_needed
-            .iter()
-            .map(|(&pair, &needed)| (pair, Tally { needed, seeds: 0, strikes: 0 }))
-            .collect();
-        while tallies.values().any(|tally| !tally.next_seeds().is_empty()) {
-            if !self.withstands_next_seeds(changed, &mut tallies)? {
-                return Ok(false);
-            }
-        }
-
-        // A change can remove the moment for a pair, as when the first fault now leaves no standby for the second.
-        let fewest_strikes = tallies.values().map(|tally| tally.strikes).filter(|strikes| *strikes > 0).min();
-        Ok(fewest_strikes.is_some_and(|strikes| strikes >= STRIKES_MIN))
-    }
-
-    /// Tries each pair with the seeds that it still lacks, and counts them. It stops at the first harm.
+    /// Tries each pair with its next seeds, and counts them. It stops at the first harm.
     fn withstands_next_seeds(
         &mut self,
         changed: &Cluster,
         tallies: &mut BTreeMap<&Pair, Tally>,
     ) -> Result<bool, CutShort> {
-        self.check_budget()?;
-
         let mut due: BTreeMap<u64, Vec<&Pair>> = BTreeMap::new();
         for (&pair, tally) in &mut *tallies {
             for number in tally.next_seeds() {
@@ -233,9 +214,78 @@ impl<'r> Search<'r> {
         });
         if holds && tried < numbers.len() { Err(CutShort::Budget) } else { Ok(holds) }
     }
+}
 
-    const fn check_budget(&self) -> Result<(), CutShort> {
-        if self.spent < self.allowed { Ok(()) } else { Err(CutShort::Budget) }
+/// A change, after its description.
+type Candidate<'c> = &'c (String, Change);
+
+/// How far the search has come for one row.
+struct RowSearch<'g> {
+    pairs: &'g [Pair],
+    /// The changes that are neither confirmed nor ruled out.
+    candidates: VecDeque<Candidate<'g>>,
+    phase: Phase<'g>,
+    remedies: Remedies,
+    spent: u64,
+}
+
+impl<'g> RowSearch<'g> {
+    fn new(goal: &'g Goal, changes: &'g [(String, Change)]) -> Self {
+        let candidates =
+            changes.iter().filter(|(_, change)| goal.involves_checks || !is_about_checks(change.against));
+        Self {
+            pairs: &goal.pairs,
+            candidates: candidates.collect(),
+            phase: Phase::Screening,
+            remedies: Remedies::default(),
+            spent: 0,
+        }
+    }
+
+    fn is_open(&self) -> bool {
+        !self.candidates.is_empty() && self.remedies.cut_short.is_none()
+    }
+}
+
+/// What a row does in its next turn.
+enum Phase<'p> {
+    /// It tries all candidates with the seed of the report.
+    Screening,
+    /// It tries the unchanged cluster with another seed. All candidates share these runs.
+    Measuring(Baseline<'p>),
+    /// It tries its first candidate with other seeds.
+    Confirming(BTreeMap<&'p Pair, Tally>),
+}
+
+/// How often the pairs harm the unchanged cluster.
+struct Baseline<'p> {
+    /// How many other seeds have been tried.
+    seeds: u64,
+    /// The harmful runs of the pairs that have too few.
+    open: BTreeMap<&'p Pair, u64>,
+    /// With how many seeds a remedy must withstand each other pair.
+    needed: BTreeMap<&'p Pair, u64>,
+}
+
+impl<'p> Baseline<'p> {
+    fn new(pairs: &'p [Pair]) -> Self {
+        Self { seeds: 0, open: pairs.iter().map(|pair| (pair, 0)).collect(), needed: BTreeMap::new() }
+    }
+
+    fn is_complete(&self) -> bool {
+        self.open.is_empty() || self.seeds == SEEDS_MAX
+    }
+
+    /// What a remedy has to withstand.
+    fn tallies(&self) -> Result<BTreeMap<&'p Pair, Tally>, CutShort> {
+        if self.needed.is_empty() {
+            return Err(CutShort::RareHarm);
+        }
+
+        let frequent = self.needed.iter().map(|(&pair, &needed)| (pair, Tally::new(needed)));
+        // Those tell a remedy from luck. It must still withstand the rare pairs, with the most seeds.
+        let rare = self.open.keys().map(|&pair| (pair, Tally::new(REMEDY_SEEDS_MAX)));
+        Ok(frequent.chain(rare).collect())
     }
 }
 
@@ -250,13 +300,23 @@ struct Tally {
 }
 
 impl Tally {
-    /// The numbers of the seeds to try next. There are none for a pair that has been tried and has never struck.
+    const fn new(needed: u64) -> Self {
+        Self { needed, seeds: 0, strikes: 0 }
+    }
+
+    /// The numbers of the seeds for the next turn. There are none for a pair that has had its seeds and has never struck.
     fn next_seeds(&self) -> Range<u64> {
-        let never_strikes = self.seeds > 0 && self.strikes == 0;
+        let never_strikes = self.seeds >= self.needed && self.strikes == 0;
         let missing = if never_strikes { 0 } else { self.needed - self.strikes };
         let next = self.seeds + 1;
-        next..next + missing.min(REMEDY_SEEDS_MAX - self.seeds)
+        next..next + missing.min(SEEDS_PER_TURN).min(REMEDY_SEEDS_MAX - self.seeds)
     }
+}
+
+/// A change can remove the moment for a pair, as when the first fault now leaves no standby for the second. Such a pair is exempt.
+fn have_struck_enough(tallies: &BTreeMap<&Pair, Tally>) -> bool {
+    let fewest_strikes = tallies.values().map(|tally| tally.strikes).filter(|strikes| *strikes > 0).min();
+    fewest_strikes.is_some_and(|strikes| strikes >= STRIKES_MIN)
 }
 
 fn with_other_seed(cluster: &Cluster, number: u64) -> Cluster {
@@ -265,114 +325,68 @@ fn with_other_seed(cluster: &Cluster, number: u64) -> Cluster {
     cluster
 }
 
-/// Why pairs are tried.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Purpose {
-    /// Whether a change withstands the faults as they are reported.
-    Screening,
-    /// Which pairs harm the unchanged cluster.
-    Measuring,
-    /// Whether a change withstands what has been measured.
-    Confirming,
-}
-
-impl Purpose {
-    /// Random loss does harm about once in a hundred runs, which would take too many seeds.
-    fn fault(self, reported: &Injection) -> Injection {
-        match self {
-            Self::Screening => reported.clone(),
-            Self::Measuring | Self::Confirming => reported.aggravated(),
-        }
-    }
-}
-
-/// What some pairs have done to one cluster with one seed.
-struct Tried<'p> {
-    /// How many addresses it served before the faults.
-    addresses: usize,
-    /// The pairs whose faults have all found a host to strike.
-    struck: BTreeSet<&'p Pair>,
-    harmful: BTreeSet<&'p Pair>,
-}
-
-impl Tried<'_> {
-    fn is_harmless(&self, addresses: usize) -> bool {
-        self.harmful.is_empty() && self.addresses >= addresses
-    }
-
-    /// The first harm rules a change out.
-    fn is_decided(&self, purpose: Purpose) -> bool {
-        purpose != Purpose::Measuring && !self.harmful.is_empty()
-    }
-}
-
-/// Tries each pair on all hosts that it fits, and adds the events to `spent`. The error is the message of a crash.
-fn try_pairs<'p>(
-    cluster: &Cluster,
-    pairs: &[&'p Pair],
-    purpose: Purpose,
-    spent: &mut u64,
-) -> Result<Tried<'p>, String> {
-    let rehearsal = Rehearsal::of(cluster.clone()).map_err(|problems| problems.to_string())?;
-    let subject = Subject::new(&rehearsal);
-    let calm = subject.calm()?;
-    *spent += calm.events();
-
-    let mut tried =
-        Tried { addresses: calm.addresses().len(), struck: BTreeSet::new(), harmful: BTreeSet::new() };
-    for first in calm.faults() {
-        let label = Label::of(&first);
-        let begun: Vec<&Pair> = pairs.iter().copied().filter(|pair| pair.first == label).collect();
-        if begun.is_empty() {
-            continue;
-        }
-
-        let fault = purpose.fault(&first);
-        let (mut stage, mut harm) = subject.strike(&calm, &fault, spent)?;
-        // If the aggravated fault does harm alone, that is not the harm of a pair.
-        if harm.is_some() && fault != first && begun.iter().any(|pair| pair.second.is_some()) {
-            (stage, harm) = subject.strike(&calm, &first, spent)?;
-        }
-        tried.struck.extend(begun.iter().copied().filter(|pair| pair.second.is_none()));
-        if harm.is_some() {
-            tried.harmful.extend(begun);
-            if tried.is_decided(purpose) {
-                return Ok(tried);
-            }
-            continue;
-        }
-
-        for second in stage.faults() {
-            let ended: Vec<&Pair> =
-                begun.iter().copied().filter(|pair| pair.ends_with(&first, &second)).collect();
-            if ended.is_empty() {
-                continue;
-            }
-
-            let (_, harm) = subject.strike(&stage, &purpose.fault(&second), spent)?;
-            tried.struck.extend(ended.iter().copied());
-            if harm.is_some() {
-                tried.harmful.extend(ended);
-            }
-            if tried.is_decided(purpose) {
-                return Ok(tried);
-            }
-        }
-    }
-    Ok(tried)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::rehearsal::deep::rows::Label;
+
+    const WITNESS: &str = "a witness: one more node, elsewhere, that only votes";
+
+    fn two_hosts() -> Rehearsal<ClusterKit> {
+        let file = "protocol cluster\nnodes 2\nset cables 1\nset vips 1\nset checks nginx process\n";
+        Rehearsal::read(file).unwrap().0
+    }
+
+    /// It lets every change compete.
+    fn on_holder(first: &str, second: &str) -> Goal {
+        let label = |words: &str| Label { place: "a holder", words: words.to_owned() };
+        Goal { pairs: vec![Pair { first: label(first), second: Some(label(second)) }], involves_checks: true }
+    }
 
     fn remedies_on_holder(first: &str, second: &str, jobs: usize, allowed: u64) -> Remedies {
-        let file = "protocol cluster\nnodes 2\nset cables 1\nset vips 1\nset checks nginx process\n";
-        let (rehearsal, _) = Rehearsal::read(file).unwrap();
-        let label = |words: &str| Label { place: "a holder", words: words.to_owned() };
-        let pair = Pair { first: label(first), second: Some(label(second)) };
+        let workers = Workers { jobs, shows_progress: false };
+        Search::new(&two_hosts(), 1, workers, allowed).remedies(&[on_holder(first, second)]).remove(0)
+    }
 
-        Search::new(&rehearsal, 1, Workers { jobs, shows_progress: false }, allowed).remedies(&[pair])
+    #[test]
+    fn changes_to_checks_are_tried_only_if_checks_are_involved() {
+        let changes = two_hosts().changes(None);
+        let has_check_change = |involves_checks| {
+            let goal = Goal { pairs: Vec::new(), involves_checks };
+            RowSearch::new(&goal, &changes)
+                .candidates
+                .iter()
+                .any(|(what, _)| what.ends_with("in check nginx"))
+        };
+
+        assert!(has_check_change(true));
+        assert!(!has_check_change(false));
+    }
+
+    #[test]
+    fn a_pair_that_has_not_struck_yet_gets_all_its_seeds_in_short_turns() {
+        let next_seeds = |seeds| Tally { needed: 18, seeds, strikes: 0 }.next_seeds();
+
+        assert_eq!(next_seeds(0), 1..10);
+        assert_eq!(next_seeds(9), 10..19);
+        assert!(next_seeds(18).is_empty());
+    }
+
+    #[test]
+    #[ignore = "slow: searches for four rows"]
+    fn slow_the_last_row_gets_a_remedy_from_a_budget_that_the_first_two_could_use_up() {
+        let rehearsal = two_hosts();
+        let workers = Workers { jobs: 2, shows_progress: false };
+        let goals = vec![on_holder("beacons are dropped", "all heartbeats are lost"); 3];
+        let mut alone = Search::new(&rehearsal, 1, workers, u64::MAX);
+        alone.remedies(&goals[..1]);
+
+        let all = Search::new(&rehearsal, 1, workers, 2 * alone.spent).remedies(&goals);
+
+        for remedies in &all {
+            assert_eq!(remedies.confirmed.first().map(String::as_str), Some(WITNESS), "{all:?}");
+        }
+        assert!(all.iter().any(|remedies| remedies.cut_short == Some(CutShort::Budget)), "{all:?}");
     }
 
     #[test]
@@ -392,7 +406,7 @@ mod tests {
         let remedies = remedies_on_holder("beacons are dropped", "10% of heartbeats are lost", 2, u64::MAX);
 
         let expected = [
-            "a witness: one more node, elsewhere, that only votes",
+            WITNESS,
             "one more node that serves addresses",
             "a second heartbeat path, over a cable of its own",
         ];

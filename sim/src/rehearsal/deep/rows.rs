@@ -53,6 +53,12 @@ impl Case {
         self.harm.is_some_and(|harm| !harm.is_avoidable)
     }
 
+    /// Whether one of its faults makes a service, a unit or a check fail.
+    pub(super) fn involves_checks(&self) -> bool {
+        let mut words = self.steps().into_iter().flat_map(|step| step.split(' '));
+        words.any(|word| matches!(word, "service-stop" | "unit" | "check-fail"))
+    }
+
     /// Its steps, whatever their order.
     fn steps(&self) -> BTreeSet<&str> {
         self.second.iter().chain([&self.first]).map(|fault| fault.begin.as_str()).collect()
