@@ -180,7 +180,7 @@ impl Drills {
     fn follow_answer(&mut self, hosts: &Hosts, world: &World<impl Simulated>, open: &Open) -> bool {
         let now = world.now();
         let asked_host = world.host(open.on);
-        let activity = host::activity(world, open.on).filter(|_| asked_host.lives == open.life);
+        let activity = if asked_host.lives == open.life { host::activity(world, open.on) } else { None };
         let answer = activity.and_then(|activity| activity.requests[open.index].1);
 
         let is_done = answer == Some(true);
