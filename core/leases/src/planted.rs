@@ -247,4 +247,6 @@ plants! {
     FailedDrillIsForgotten "failed-drill-is-forgotten",
     /// A host that has failed a drill leaves the address to a holder whose `serve-last` or weighted check is down.
     FailedDrillBarsFailover "failed-drill-bars-failover",
+    /// A node forgets a move to itself when it gets the leader's earlier order to release that address.
+    CrossedMoveIsLost "crossed-move-is-lost",
 }

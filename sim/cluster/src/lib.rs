@@ -212,6 +212,7 @@ impl Kit for ClusterKit {
         Plant::StallCountsAsSilence.name(),
         Plant::FailedStartIsForgotten.name(),
         Plant::FailedDrillBarsFailover.name(),
+        Plant::CrossedMoveIsLost.name(),
         Plant::ServiceIsNeverRetried.name(),
         Plant::UnpinForgetsTheGroup.name(),
         Plant::PairLeaseIsForgotten.name(),

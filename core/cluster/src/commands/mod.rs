@@ -1,6 +1,7 @@
 //! Operators' commands that wait for something: those forwarded to another node, `drain`, `move`, `force-quorum` and `reload`.
 
 mod attributions;
+mod crossed_moves;
 mod delayed_moves;
 mod drain;
 mod force_quorum;
@@ -20,6 +21,7 @@ use standin_base::time::{Duration, Instant};
 use standin_leases::Member;
 
 use self::attributions::Attributions;
+use self::crossed_moves::CrossedMoves;
 use self::force_quorum::Forcing;
 use self::manual_move::PostponedMove;
 use self::reload::Reloads;
@@ -64,6 +66,8 @@ pub(crate) struct Commands {
     /// When this node last saw that each address was moved to another.
     #[cfg_attr(feature = "serde", serde(default))]
     moved_elsewhere: BTreeMap<IpAddr, Instant>,
+    #[cfg_attr(feature = "serde", serde(default))]
+    pub(crate) crossed_moves: CrossedMoves,
     /// Drains that wait for a standby, with their deadlines.
     #[cfg_attr(feature = "serde", serde(default))]
     drains: Vec<(RequestId, Request, Instant)>,

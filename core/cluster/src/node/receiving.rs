@@ -226,6 +226,9 @@ impl Node {
         {
             self.quorum.leases_mut().ignore_start_order();
         }
+        if let Message::Assignment { granted_heartbeat, ref addresses, .. } = said.message {
+            self.commands.crossed_moves.assignment_received(granted_heartbeat, addresses);
+        }
 
         self.quorum.receive(cx.now, from, said, Trailer::tagged(fields));
         if let Message::Revocation { node: of, incarnation, .. } = said.message {

@@ -233,6 +233,9 @@ impl Node {
             }
         };
         self.addresses.try_service_now(cx.now, address);
+        if !self.settings.plants.has(Plant::CrossedMoveIsLost) {
+            self.commands.crossed_moves.moved_here(cx.now, &group, self.quorum.leases());
+        }
 
         let by = self.commands.attributions.take(requester);
         self.changes.record(self.maintenance.movers.moved(group.clone(), by));
@@ -267,6 +270,9 @@ impl Node {
         wanted: &Addresses,
     ) {
         self.commands.record_moves_elsewhere(cx.now, wanted, self.addresses.local());
+        for address in self.commands.crossed_moves.moved_elsewhere(wanted, self.quorum.leases()) {
+            self.own.unpin(address);
+        }
 
         let reason = format!("a later move to node {by} has replaced this one");
         let is_wanted = |address| wanted.contains(&address);

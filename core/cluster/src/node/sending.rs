@@ -41,6 +41,7 @@ impl Node {
                     {
                         self.revocation_seen(cx, of, life);
                     } else if let Message::Heartbeat { number, .. } = *message {
+                        self.commands.crossed_moves.heartbeat_sent(number);
                         self.addresses.heartbeat_sent(number, self.quorum.leases());
                         self.quorum.heartbeat_sent(
                             cx.now,
@@ -53,7 +54,9 @@ impl Node {
                 Effect::SendToAddress(to, ref message) => self.send_lease_to(cx, to, message),
                 Effect::Acquire(address) => self.addresses.assigned(address),
                 Effect::Release(address) => {
-                    self.own.unpin(address);
+                    if !self.commands.crossed_moves.keeps_pin(cx.now, address, self.quorum.leases()) {
+                        self.own.unpin(address);
+                    }
                     self.addresses.unassigned(address);
                 }
                 Effect::StoreList(ref list) => self.quorum.store_list(cx, list),

@@ -64,11 +64,16 @@ pub(super) fn failed_drill(it: &mut Script<'_>) {
 
     // Without its moves, more invariants apply: they do not judge an address that an operator has placed.
     if it.chance(50) {
-        // Like `standin drill`, it pins all addresses first, and moves one at a time.
-        it.say("pin all all");
+        // `standin drill` pins all addresses first, and moves one at a time. An operator's script may move all at once.
+        let is_careful = it.chance(50);
+        if is_careful {
+            it.say("pin all all");
+        }
         for host in drill.failed.iter().chain([&drill.holder]) {
             for address in &drill.addresses {
-                it.wait(20, 200);
+                if is_careful {
+                    it.wait(20, 200);
+                }
                 it.say(&format!("move {address} {host}"));
             }
             it.wait(600, 1_500);
