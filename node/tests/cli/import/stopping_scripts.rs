@@ -228,6 +228,6 @@ fn a_missing_script_is_named_once() {
 #[test]
 fn missing_installed_software_is_a_difference_without_an_action() {
     let notes =
-        notes("", "/usr/bin/no-such-cli ping\n${NO_HOME}/bin/sqlplus -L\n/home/no/bin/redis-cli ping");
+        notes("", "/usr/bin/no-such-cli ping\n${NO_HOME}/bin/sqlplus -L\n/home/no/bin//redis-cli ping");
     assert_eq!(Vec::from_iter(notes.iter().map(|note| note.kind)), [Kind::Minor], "{notes:?}");
 }

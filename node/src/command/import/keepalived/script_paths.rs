@@ -30,7 +30,8 @@ pub(super) fn is_system_file(path: &Path) -> bool {
 
 /// Whether a path is like those of installed software, such as `/opt/mysql/bin/mysqladmin`, and unlike an operator's script.
 pub(super) fn is_tool_path(word: &str) -> bool {
-    let directory = word.rsplit_once('/').map_or("", |(directory, _)| directory);
+    // A variable often ends with a slash of its own.
+    let directory = word.rsplit_once('/').map_or("", |(directory, _)| directory.trim_end_matches('/'));
     let is_client = is_in(CLIENTS, base_name(word));
     let is_operators = ["/usr/local/bin", "/usr/local/sbin", "/opt/bin", "/root", "/home", "~", "$HOME", "."]
         .iter()
