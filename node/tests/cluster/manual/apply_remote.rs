@@ -216,7 +216,11 @@ fn slow_a_workstation_rotates_the_key_and_replaces_a_host() {
     assert_eq!(site.key(1), current);
 
     site.reader.bed.power_off(1).unwrap();
-    site.run(&format!(r#"sed -i 's/b = "10.0.0.2"/c = "10.0.0.3"/' repo/standin.toml; {DEPLOY} --remove b"#));
+    site.run(r#"sed -i 's/b = "10.0.0.2"/c = "10.0.0.3"/' repo/standin.toml"#);
+    // The partner counts as running until its last heartbeats and beacons have expired.
+    let preview = DEPLOY.replace("--yes", "--dry-run");
+    site.run(&format!("until {preview} --remove b; do sleep 0.2; done"));
+    site.run(&format!("{DEPLOY} --remove b"));
     assert_eq!(site.files(2), site.files(0));
     site.run("until standin --host admin@10.0.0.3 status | grep '2 of 2 nodes are up'; do sleep 0.1; done");
     site.assert_workstation_lacks(&retired);
