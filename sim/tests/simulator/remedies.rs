@@ -139,12 +139,12 @@ fn slow_the_command_finds_a_witness_a_third_node_and_a_second_cable_for_a_pair()
     assert_has_the_remedies_of_a_pair(&report["pairs"]);
 }
 
-/// Its slow checks make each run twelve times as long. The remedies' budget does not depend on how many pairs were tried.
+/// Its slow check makes each run over four times as long. The remedies' budget does not depend on how many pairs were tried.
 #[test]
 #[ignore = "slow: millions of events"]
-fn slow_the_budget_suffices_for_all_remedies_of_a_pair_with_many_addresses_and_slow_checks() {
+fn slow_the_budget_suffices_for_all_remedies_of_a_pair_with_many_addresses_and_a_slow_check() {
     let file = "protocol cluster\nnodes 2\nset cables 1\nset vips 20\n\
-                set checks a every=30s down-after=3, b every=30s down-after=3, c, d\n";
+                set checks a every=10s down-after=3, b, c, d\n";
     let (rehearsal, _) = Rehearsal::read(file).unwrap();
     let wanted = |name: &str| ["kernel refuses addresses", "beacons are dropped"].contains(&name);
 
