@@ -53,16 +53,16 @@ fn slow_an_address_beyond_the_first_rows_has_its_true_downtime_and_its_whole_his
             failures.push(fail_over(bed, client));
             route.push(answering_node(client));
         }
-        let total = each_failure_has_a_tight_upper_bound(&failures);
 
         let browser = &mut Browser::open(&page_of(0), Screen::LAPTOP);
         wait_for_answer(browser);
-        its_row_is_on_the_second_page(browser, total);
-        the_search_filters_the_moves(browser, total);
-        let history = the_mouse_opens_its_history(browser, &route, total);
+        its_row_is_on_the_second_page(browser);
+        the_search_filters_the_moves(browser);
+        let history = the_mouse_opens_its_history(browser, &route);
         the_link_opens_it_on_another_node(browser, &history);
         the_keyboard_opens_it(browser, &history);
         a_finger_opens_it(browser, &history);
+        each_failure_has_a_tight_upper_bound(&failures);
     });
 }
 
@@ -132,10 +132,9 @@ fn answering_node(client: &Client) -> usize {
 }
 
 /// A downtime counts from the start of the check's last successful run, which is less than one interval before the
-/// failure. Returns the sum of all the address's downtimes.
-fn each_failure_has_a_tight_upper_bound(failures: &[Failure]) -> Duration {
-    let page = get_json(0, &format!("/page.json?address={ADDRESS}"));
-    let events = page["moves"].as_array().unwrap();
+/// failure.
+fn each_failure_has_a_tight_upper_bound(failures: &[Failure]) {
+    let events = events_on(0);
     assert_eq!(events.len(), failures.len() + 2, "besides them, it was placed and moved once: {events:#?}");
 
     for (event, failure) in events.iter().zip(failures.iter().rev()) {
@@ -153,38 +152,46 @@ fn each_failure_has_a_tight_upper_bound(failures: &[Failure]) -> Duration {
         assert_in_time!(shown + CLIENT_INTERVAL >= shortest, "{shown:?} for at least {shortest:?}");
         assert_in_time!(shown <= longest + CHECK_INTERVAL + RESOLUTION, "{shown:?} for at most {longest:?}");
     }
-    events.iter().map(downtime_of).sum()
+}
+
+fn events_on(node: usize) -> Vec<Value> {
+    get_json(node, &format!("/page.json?address={ADDRESS}"))["moves"].as_array().cloned().unwrap_or_default()
 }
 
 fn downtime_of(event: &Value) -> Duration {
     Duration::from_micros(event["downtime"]["micros"].as_u64().unwrap_or_default())
 }
 
-/// An upper bound is rounded up, to a tenth of a second.
+/// The total is the sum of the events, rounded up. The latest of them may still change with another node's report.
 #[track_caller]
-fn assert_shows_total(figure: &str, total: Duration) {
-    let tenths = total.as_micros().div_ceil(100_000);
-    assert_eq!(figure, format!("≤ {}.{} s", tenths / 10, tenths % 10), "the events add up to {total:?}");
+fn assert_shows_total(browser: &mut Browser, selector: &str) {
+    let sum = || {
+        let total: Duration = events_on(0).iter().map(downtime_of).sum();
+        let tenths = total.as_micros().div_ceil(100_000);
+        format!("≤ {}.{} s", tenths / 10, tenths % 10)
+    };
+    let is_sum = comes_true(LIMIT, || browser.text(selector) == sum());
+    assert!(is_sum, "{} instead of {}", browser.text(selector), sum());
 }
 
 fn row_of_address(table: &str) -> String {
     format!("{table} tr:has(a[href='#address={ADDRESS}'])")
 }
 
-fn its_row_is_on_the_second_page(browser: &mut Browser, total: Duration) {
+fn its_row_is_on_the_second_page(browser: &mut Browser) {
     assert_fits(browser, "address-overview");
     assert_eq!(browser.texts("#addresses tbody tr").len(), 50);
     assert_eq!(browser.texts(&row_of_address("#addresses")), [""; 0]);
 
     browser.click("#next-rows");
     browser.find(&row_of_address("#addresses"));
-    assert_shows_total(&browser.text(&format!("{} .downtime", row_of_address("#addresses"))), total);
+    assert_shows_total(browser, &format!("{} .downtime", row_of_address("#addresses")));
 }
 
-fn the_search_filters_the_moves(browser: &mut Browser, total: Duration) {
+fn the_search_filters_the_moves(browser: &mut Browser) {
     search(browser, &ADDRESS.to_string());
     assert_fits(browser, "address-search");
-    assert_shows_total(&browser.text("#addresses .downtime"), total);
+    assert_shows_total(browser, "#addresses .downtime");
 
     let moves = browser.texts("#moves tbody tr");
     assert!(moves.len() >= FAILOVERS + 2, "{moves:?}");
@@ -207,12 +214,12 @@ fn read_history(browser: &mut Browser) -> Vec<String> {
     browser.texts("#history tbody tr").iter().map(words).collect()
 }
 
-fn the_mouse_opens_its_history(browser: &mut Browser, route: &[usize], total: Duration) -> Vec<String> {
+fn the_mouse_opens_its_history(browser: &mut Browser, route: &[usize]) -> Vec<String> {
     let search_link = browser.url();
     browser.click("#addresses a.address");
     let history = read_history(browser);
     assert_fits(browser, "address-history");
-    assert_shows_total(&browser.text("#chosen-row .downtime"), total);
+    assert_shows_total(browser, "#chosen-row .downtime");
 
     for (event, hosts) in history.iter().zip(route.windows(2).rev()) {
         assert!(event.contains(&format!("{} → {}", node_name(hosts[0]), node_name(hosts[1]))), "{event}");
@@ -239,8 +246,7 @@ fn the_link_opens_it_on_another_node(browser: &mut Browser, history: &[String]) 
     browser.reload();
     assert_eq!(read_history(browser), history);
 
-    let events = |node| get_json(node, &format!("/page.json?address={ADDRESS}"))["moves"].take();
-    wait(LIMIT, || events(1) == events(0), || format!("{}\n{}", events(0), events(1)));
+    wait(LIMIT, || events_on(1) == events_on(0), || format!("{:?}\n{:?}", events_on(0), events_on(1)));
     browser.go_to(&link.replace(&page_of(0), &page_of(1)));
     assert_eq!(read_history(browser), history);
     assert_eq!(browser.text("#ranges [aria-pressed=true]"), "15 min");
