@@ -12,7 +12,7 @@ use super::address_list::{AddressList, LISTED};
 use super::downtime::Figure;
 use super::history_json::{host, millis};
 use super::search::Found;
-use super::timeline::is_first_placement;
+use super::timeline::{is_first_placement, shown_downtime};
 use super::view::View;
 use super::{rows, viewer};
 
@@ -112,7 +112,7 @@ impl Move {
                 Times::Joint => event.addresses.contains(known.address),
                 Times::Of(address) => known.address == address,
             });
-        let downtime = if is_removed { Figure::Unknown } else { event.downtime.into() };
+        let downtime = if is_removed { Figure::Unknown } else { shown_downtime(event, status).into() };
 
         Self {
             time: millis(event.began),

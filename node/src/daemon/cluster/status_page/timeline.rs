@@ -3,7 +3,9 @@
 use std::net::IpAddr;
 use std::ops::Range;
 
-use standin_cluster::{Account, AccountEvent, AddressSpan, EventDowntime, SpanState, UnixMicros};
+use standin_cluster::{
+    Account, AccountEvent, AddressSpan, CauseLabel, EventDowntime, SpanState, Status, UnixMicros,
+};
 use standin_core::time::Duration;
 
 use super::Snapshot;
@@ -71,6 +73,11 @@ impl Timeline {
         let last_unmeasured = last_unmeasured.map(|event| event.ended.unwrap_or(event.began));
         let mut timeline =
             Self { spans: account.spans_of(address, now), since: None, is_whole, last_unmeasured };
+        for event in account.events_of(address) {
+            if shown_downtime(event, &snapshot.status) != event.downtime {
+                timeline.mark_as_bound(event);
+            }
+        }
 
         // Another node's clock may be ahead, and the spans then lack its latest events.
         let latest = account.events_of(address).next_back();
@@ -107,6 +114,18 @@ impl Timeline {
 
         timeline.since = timeline.start_of_last_state();
         timeline
+    }
+
+    /// Makes an upper bound of the span that shows this event's downtime.
+    fn mark_as_bound(&mut self, event: &AccountEvent) {
+        let first = self.spans.partition_point(|span| span.time.end <= event.began);
+        let ended = event.ended.unwrap_or(event.began);
+
+        for span in self.spans[first..].iter_mut().take_while(|span| span.time.start <= ended) {
+            if let SpanState::Down { at_most, .. } = &mut span.state {
+                *at_most = true;
+            }
+        }
     }
 
     fn start_of_last_state(&self) -> Option<Since> {
@@ -152,6 +171,18 @@ impl Timeline {
             self.spans.push(AddressSpan { time, state });
         }
     }
+}
+
+/// A downtime counts from the last heartbeat of a lost holder. If that host was only cut off, it has served until its lease
+/// ended. The history learns that when the host returns, so until then the downtime is an upper bound.
+pub(super) fn shown_downtime(event: &AccountEvent, status: &Status) -> EventDowntime {
+    if let EventDowntime::Exact(length) = event.downtime
+        && event.label == CauseLabel::Lost
+        && status.nodes.iter().any(|node| Some(node.address) == event.from && !node.up)
+    {
+        return EventDowntime::AtMost(length);
+    }
+    event.downtime
 }
 
 /// Whether the addresses had no holder before, and so no downtime.

@@ -220,6 +220,20 @@ fn a_failover_is_drawn_counted_and_listed() {
 }
 
 #[test]
+fn a_failover_is_an_upper_bound_until_the_lost_holder_returns() {
+    let story = one_failover();
+    let mut status = story.status();
+    status.nodes[0].up = false;
+
+    let page = first_view(&snapshot(status), &story.past());
+
+    let row = &page["rows"][0];
+    assert_eq!(*total(row), figure("at_most", 2));
+    assert_eq!(row["spans"][1]["downtime"], figure("at_most", 2));
+    assert_eq!(page["moves"][0]["downtime"], figure("at_most", 2));
+}
+
+#[test]
 fn each_period_has_its_own_total() {
     let page = one_failover().page();
 
