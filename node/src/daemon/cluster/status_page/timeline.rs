@@ -178,7 +178,7 @@ impl Timeline {
 pub(super) fn shown_downtime(event: &AccountEvent, status: &Status) -> EventDowntime {
     if let EventDowntime::Exact(length) = event.downtime
         && event.label == CauseLabel::Lost
-        && status.nodes.iter().any(|node| Some(node.address) == event.from && !node.up)
+        && !status.nodes.iter().any(|node| Some(node.address) == event.from && node.up)
     {
         return EventDowntime::AtMost(length);
     }

@@ -234,6 +234,17 @@ fn a_failover_is_an_upper_bound_until_the_lost_holder_returns() {
 }
 
 #[test]
+fn a_failover_stays_an_upper_bound_if_the_lost_holder_is_removed() {
+    let story = one_failover();
+    let mut status = story.status();
+    status.nodes[0].address = host(9);
+
+    let page = first_view(&snapshot(status), &story.past());
+
+    assert_eq!(page["moves"][0]["downtime"], figure("at_most", 2));
+}
+
+#[test]
 fn each_period_has_its_own_total() {
     let page = one_failover().page();
 
