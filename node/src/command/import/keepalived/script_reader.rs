@@ -427,13 +427,13 @@ impl Reader {
             let Err(error) = self.file(&path, at) else { continue };
             let is_unreadable_program =
                 error.kind() == io::ErrorKind::PermissionDenied && is_own_program(word);
-            let is_harmless = at.is_quiet() || is_shell_setup(&path);
+            let is_absent = error.kind() == io::ErrorKind::NotFound;
+            let is_harmless = at.is_quiet() || (is_absent && is_shell_setup(&path));
             // keepalived's own files have been reported as such.
             if !(is_called || is_unreadable_program) || is_harmless || names_keepalived(word, false) {
                 continue;
             }
 
-            let is_absent = error.kind() == io::ErrorKind::NotFound;
             let is_computed = word.contains('$') || word.starts_with('~');
             let name = shown(Path::new(word));
             if is_absent && at.file.is_some() && !is_interpreted && is_tool_path(word) {
