@@ -36,15 +36,14 @@ impl CrossedMoves {
         self.last_heartbeat = number;
     }
 
-    /// An operator has moved a group to this node.
-    pub(crate) fn moved_here(&mut self, now: Instant, group: &[IpAddr], leases: &Leases) {
+    /// An operator has moved these addresses to this node, which is about to pin them.
+    pub(crate) fn moved_here(&mut self, now: Instant, moved: impl Iterator<Item = IpAddr>, leases: &Leases) {
         self.moves.retain(|_, earlier| now.since(earlier.at) < CROSSING_MAX);
 
-        for &address in group {
-            // A repeated move adds no pin, so the first one still counts.
+        for address in moved {
             if leases.serves(address) {
                 let new = Move { at: now, heartbeat_before: self.last_heartbeat, is_crossed: false };
-                self.moves.entry(address).or_insert(new);
+                self.moves.insert(address, new);
             } else {
                 self.moves.remove(&address);
             }

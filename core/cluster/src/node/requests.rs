@@ -234,7 +234,9 @@ impl Node {
         };
         self.addresses.try_service_now(cx.now, address);
         if !self.settings.plants.has(Plant::CrossedMoveIsLost) {
-            self.commands.crossed_moves.moved_here(cx.now, &group, self.quorum.leases());
+            // A repeated move adds no pin, so there is none that the leader could have missed.
+            let unpinned = group.iter().copied().filter(|address| !self.own.is_pinned(*address));
+            self.commands.crossed_moves.moved_here(cx.now, unpinned, self.quorum.leases());
         }
 
         let by = self.commands.attributions.take(requester);
